@@ -200,8 +200,11 @@ struct InitCommand: AsyncParsableCommand {
                 "warning: the disks do not list this server's settings; check its default redundancy, S3, imports and backups"
             )
         }
-        let next = isRecovering ? "continue with: ingestd recover" : "start: ingestd"
-        print("edit \(data.configurationFile), then \(next) --data \(directory)")
+        let next =
+            isRecovering
+            ? "continue with ingestd recover, as in \"Recover in place\" in the manual"
+            : "start: ingestd --data \(directory)"
+        print("edit \(data.configurationFile), then \(next)")
         if let credentials {
             print("client settings (copy both files to remote clients):")
             for line in credentials.clientExports { print(line) }

@@ -41,7 +41,8 @@ extension HealthModel {
         guard !recoveringPeers.isEmpty else { return [] }
         return [
             "a recovery is pending on \(labels(recoveringPeers)), so nothing expires and only "
-                + "`--now` frees space; check the data, then run `ingest-cli recovery finish`"
+                + "`--now` frees space; add any unseen disk that still exists, check the data, then run "
+                + "`ingest-cli recovery finish`"
         ]
     }
 
@@ -51,7 +52,7 @@ extension HealthModel {
             return
                 "peer \(label(peer)) has set aside \(disk.unknownShardCount.counting("shard file")) in "
                 + "the folder 'unknown' of its data directory\(hasDisks ? " or disks" : ""); they may be "
-                + "the only copy of data that is newer than the state, see \(Self.runbook)"
+                + "the only copy of data that is newer than the state, see \"Unknown files\" in the manual"
         }
     }
 
@@ -59,6 +60,11 @@ extension HealthModel {
     var rescueRemedy: String? {
         guard disks.contains(where: { $0.disk.recovery != nil || $0.disk.unknownShardCount > 0 })
         else { return nil }
-        return "the data may be in files that the state does not list; follow \(Self.runbook) first"
+        let unseen =
+            recoveringPeers.isEmpty
+            ? ""
+            : "add any disk that the recovery has not seen with `ingestd disks add`; otherwise "
+        return unseen
+            + "the data may be in files that the state does not list; follow \(Self.runbook) first"
     }
 }

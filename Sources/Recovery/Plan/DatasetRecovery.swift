@@ -106,7 +106,11 @@ struct DatasetRecovery {
                     tags.insert(tag)
                     continue
                 }
-                conflicts.append(.tagTaken(tag, removedFrom: claim.reference))
+                var substitute: String?
+                defer {
+                    conflicts.append(
+                        .tagTaken(tag, removedFrom: claim.reference, keptAs: substitute))
+                }
                 guard winner.epoch != claim.lastTagChange.epoch, !claim.lastTagChange.isFirstOfEpoch
                 else { continue }
                 let taken = Set(
@@ -115,10 +119,10 @@ struct DatasetRecovery {
                     })
                 let stem = String(tag.prefix(VersionTag.byteLimit - 14)) + ".recovered"
                 let names = (1...).lazy.map { $0 == 1 ? stem : "\(stem).\($0)" }
-                tags.formUnion(
-                    names.filter { [holders] in
-                        !taken.contains($0) && holders[version.dataset]?[$0] == nil
-                    }.prefix(1))
+                substitute = names.first {
+                    !taken.contains($0) && holders[version.dataset]?[$0] == nil
+                }
+                if let substitute { tags.insert(substitute) }
             }
             for tag in tags { holders[version.dataset, default: [:]][tag] = claim.lastTagChange }
             claim.version?.tags = tags.sorted()

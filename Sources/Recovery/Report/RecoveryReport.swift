@@ -135,8 +135,9 @@ struct RecoveryReport {
             "conflict: two datasets are named\(quoted(name)); the older is now\(quoted(new))"
         case .numberTaken(let reference, let new):
             "conflict: an older record does not fit in as\(quoted(reference)); it is now\(quoted(new))"
-        case .tagTaken(let tag, let reference):
+        case .tagTaken(let tag, let reference, let substitute):
             "conflict: tag\(quoted(tag)) is on two versions; removed it from\(quoted(reference))"
+                + (substitute.map { ", which now has the tag\(quoted($0))" } ?? "")
         case .draftContinued(let draft, let dataset, let new):
             "conflict: draft\(quoted(draft)) of\(quoted(dataset)) has continued without some older writes; they are now in draft\(quoted(new))"
         case .changedTwice(let setting, let name):

@@ -10,7 +10,7 @@ package enum RecoveryConflict: Hashable, Sendable {
     /// A version's number belongs to another root. Both texts are references, such as `NAME@7`.
     case numberTaken(String, movedTo: String)
     /// The tag was on two versions.
-    case tagTaken(String, removedFrom: String)
+    case tagTaken(String, removedFrom: String, keptAs: String? = nil)
     /// A draft has moved on without some writes, which are now in another draft of its dataset.
     case draftContinued(String, of: String, movedTo: String)
     /// Two epochs have changed this setting of a dataset or a version.
