@@ -244,14 +244,34 @@ struct VerifyCommand: AsyncParsableCommand {
 
     // MARK: Block by block
 
+    private static let concurrentReadCount = 8
+
     /// Asks for blocks one by one.
     private struct Blocks {
+        typealias Loaded = Result<[UInt8], any Error>
         let client: ServiceClient
         let root: CID
         /// The ID of the peer whose copies are read; `nil` when any will do.
         var peer: String?
         /// The shards that a walk of the DAG reads.
         var scope = ShardScope.all
+
+        func load(_ cid: CID) async -> Loaded {
+            do {
+                return .success(try await client.loadVerifiedBlock(cid, in: root, from: peer))
+            } catch {
+                return .failure(error)
+            }
+        }
+
+        /// Concurrently, with the results in the given order.
+        func load(_ cids: ArraySlice<CID>) async -> [(CID, Loaded)] {
+            await withTaskGroup(of: (Int, Loaded).self) { group in
+                for index in cids.indices { group.addTask { (index, await load(cids[index])) } }
+                let results = await group.reduce(into: []) { $0.append($1) }
+                return results.sorted { $0.0 < $1.0 }.map { (cids[$0], $1) }
+            }
+        }
     }
 
     // MARK: A sample
@@ -290,9 +310,12 @@ struct VerifyCommand: AsyncParsableCommand {
     ) async throws -> VerifyReport {
         var report = VerifyReport(root: root.description, isJSON: service.isJSON)
         for shard in table.shards {
-            for cid in try await list(shard, source, &report) {
+            var pending = try await list(shard, source, &report)[...]
+            while !pending.isEmpty {
                 try Task.checkCancellation()
-                try await read(cid, source, &report)
+                let batch = pending.prefix(Self.concurrentReadCount)
+                pending = pending.dropFirst(batch.count)
+                for (cid, result) in await source.load(batch) { try count(result, cid, &report) }
             }
         }
         return report
@@ -333,9 +356,15 @@ struct VerifyCommand: AsyncParsableCommand {
     private func read(
         _ cid: CID, _ source: Blocks, _ report: inout VerifyReport
     ) async throws -> [UInt8]? {
+        try count(await source.load(cid), cid, &report)
+    }
+
+    @discardableResult
+    private func count(_ result: Blocks.Loaded, _ cid: CID, _ report: inout VerifyReport) throws
+        -> [UInt8]?
+    {
         do {
-            let block = try await source.client.loadVerifiedBlock(
-                cid, in: source.root, from: source.peer)
+            let block = try result.get()
             report.blocks += 1
             report.bytes += block.count
             return block
