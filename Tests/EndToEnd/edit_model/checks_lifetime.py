@@ -62,7 +62,9 @@ class Lifetime:
         """Ages the release, but avoids its faults: an import breaks its snapshots, a tag undoes later writes, and
         a mirror omits committed tags."""
         teams = self._teams
-        faulty = teams.import_directory, teams.import_bucket, teams.tag_committed_object, teams.mirror_and_back
+        faulty = (
+            teams.import_directory, teams.import_bucket, teams.import_over_object, teams.tag_committed_object,
+            teams.mirror_and_back)
         steps = [step for step in self._ordinary if step not in faulty]
         for step in self._random.choices(steps, [self._ordinary[step] for step in steps], k=RELEASE_STEP_COUNT):
             self.sequence.perform(step)

@@ -4,11 +4,14 @@ import glob
 import shutil
 import time
 
-from daemon import CheckSkipped, eventually
+from calls import call
+from cluster import expect_in_time
+from daemon import CheckSkipped, eventually, expect
 from edit_model.faults import start_all
 from edit_model.installation import KEPT_COMMANDS
 
 SNAPSHOT_MESSAGE = 'installed a state snapshot'
+ROT = b'bit rot'
 
 
 class Hardware:
@@ -20,7 +23,8 @@ class Hardware:
     def steps(self):
         return [
             self.kill_during_background_jobs, self.server_misses_the_log, self.disk_returns_late,
-            self.disk_is_an_old_copy, self.slow_clock]
+            self.disk_is_an_old_copy, self.slow_clock, self.server_restarts_at_once, self.records_rot,
+            self.label_rots]
 
     def write(self, dataset, count=2):
         """Clients keep working through the running servers, and retry what fails."""
@@ -46,6 +50,52 @@ class Hardware:
         for server in servers:
             server.kill()
         return f'kill {[server.name for server in servers]} after {descriptions}'
+
+    def server_restarts_at_once(self, _):
+        """The lease of the killed process hides the restart, but `health` is not silent before the disks are open."""
+        server = self._random.choice(self._installation.peers)
+        other = self._installation.other_than(server)
+        server.kill()
+        start = len(server.log)
+        server.spawn()
+        expect_in_time(lambda: other.api.get_json('/health/report')['issues'] or None)
+        # The log is read by another thread.
+        time.sleep(0.1)
+        expect(any('disk is online' in line for line in server.log[start:]), 'health is silent while a server starts')
+        return f'{server.name} restarts at once'
+
+    def records_rot(self, _):
+        """A scrub replaces corrupt root records and facts, in the data directory and on every disk."""
+        server = self._random.choice(self._installation.peers)
+        paths = [
+            path for top in self._random.sample([server.directory, *[disk.path for disk in server.disks]], 3)
+            for path in [*top.glob('roots/*.car'), *top.glob('facts/*-*')]]
+        for path in paths:
+            with contextlib.suppress(FileNotFoundError), path.open('r+b') as file:
+                file.write(ROT)
+        call(server.api, 'POST', '/scrub')
+
+        def find():
+            for path in paths:
+                with contextlib.suppress(FileNotFoundError):
+                    if path.read_bytes().startswith(ROT):
+                        return f'{path} is still corrupt'
+            return None
+        expect_in_time(find)
+        return f'{len(paths)} records rot on {server.name}'
+
+    def label_rots(self, dataset):
+        """The disk stays in use, whether its server runs or not."""
+        disk = self._random.choice(self._installation.disks)
+        server, label = self._installation.owner_of(disk), disk.label
+        if self._sequence.inputs.chance(0.5):
+            server.stop()
+        (disk.path / 'disk.id').write_bytes(ROT)
+        self.write(dataset)
+        start_all(self._installation)
+        eventually(lambda: (disk.path / 'disk.id').read_bytes() != ROT, 'the label is still corrupt')
+        expect(disk.label == label, 'the label has changed from %s to %s', label, disk.label)
+        return f'the label of {disk.path.name} rots'
 
     def server_misses_the_log(self, dataset):
         """It returns after the log has been trimmed, so it needs a snapshot."""

@@ -8,6 +8,7 @@ import subprocess
 from calls import call
 from client import DONE, PARTIAL, VERIFICATION_FAILED
 from cluster import MIB
+from cluster_version import expect_newest_version
 from daemon import CheckSkipped, eventually, expect
 from durability.checks_damage import flip
 from edit_model.faults import start_all
@@ -61,6 +62,7 @@ class Maintenance:
             server.program = str(self._sequence.bench.options.daemon)
             start_all(self._installation)
             self._sequence.writes.put(dataset)
+        expect_newest_version(self._installation.peers[0])
         return 'upgrade'
 
     def join_rebalance_and_retire(self, dataset):
@@ -162,11 +164,19 @@ class Maintenance:
         def put(path):
             return add(server.api, [Entry('file', self._random.randbytes(4 * MIB))], name='photos', target=path)
         expect(put('kept').root, 'the store is full too early')
+        # The runbook deletes a removed dataset whose root another one still has.
+        twins = [add(server.api, [Entry('file', b'twin')], name=name).root for name in ('scratch', 'thesis')]
+        self._service.cli('dataset', 'rm', 'scratch')
         count = 0
         while (added := put(f'2019/{count}')).root:
             count += 1
         expect('no-space' in str(added.answer.body), 'the write failed for another reason: %s', added)
         self._advice.run(self._advice.expect_cause('no_capacity')['command'])
+        self._follow('maintenance: Free space on a full cluster', 0, server, {
+            'ingest-cli uploads abort ID': '', 'ROOT': twins[0]})
+        expect(self._service.get('/catalog/thesis/versions'), 'the runbook has deleted a live version')
+        expect(twins[0] not in self._service.cli('pin', 'ls', '--removed')[0], 'the removed version is still there')
+        self._service.cli('dataset', 'rm', '--now', 'thesis')
         if count:
             # Other datasets have drafts, whose shards compaction skips.
             partial = {'compact --all': f'compact --all || [ $? = {PARTIAL} ]'}

@@ -17,6 +17,11 @@ from s3_requests import S3Client, etag_of
 from trees import read_tree, synchronize
 
 
+def expect_draft_warning(dataset, error):
+    """A draft overrides the version that a command has created."""
+    expect('uncommitted changes' in error or not any(dataset.drafts.values()), 'no warning of a draft: %r', error)
+
+
 class Teams:
     def __init__(self, sequence, installation, bucket):
         self._sequence, self._installation, self._bucket = sequence, installation, bucket
@@ -29,7 +34,7 @@ class Teams:
     def steps(self):
         return [
             self.put_archive, self.import_directory, self.import_bucket, self.tag_object, self.tag_committed_object,
-            self.lock_version, self.apply_retention, self.mirror_and_back]
+            self.import_over_object, self.lock_version, self.apply_retention, self.mirror_and_back]
 
     # Archives and imports
 
@@ -37,7 +42,8 @@ class Teams:
         folder, files = self._new_files()
         kind = self._random.choice(['tar', 'zip'])
         (archive := self._bench.directory / f'archive.{kind}').write_bytes(_pack(kind, files))
-        self._service.cli('put', '--format', kind, archive, f'{dataset.name}/{folder[:-1]}')
+        _, error = self._service.cli('put', '--format', kind, archive, f'{dataset.name}/{folder[:-1]}')
+        expect_draft_warning(dataset, error)
         self._comparison.record_edit(dataset, None, [Change(folder + name, data) for name, data in files.items()])
         return f'put a {kind} archive into {dataset.name}/{folder}'
 
@@ -53,11 +59,24 @@ class Teams:
         changes = [Change(folder + name, data, Attributes(etag_of(data), {})) for name, data in files.items()]
         return self._import(f's3://b/{prefix}/', dataset, folder, changes)
 
+    def import_over_object(self, dataset):
+        """A share has no attributes, so an import of the same bytes keeps those of the object."""
+        change = self._inputs.object()
+        self._sequence.writes.store(dataset, change)
+        self._service.change('POST', '/drafts/commit', name=dataset.name, draft='s3')
+        self._comparison.record_commit(dataset, 's3')
+        (source := self._installation.share / self._inputs.new_name('object')).write_bytes(change.content)
+        self._service.cli('import', f'file://{source}', f'{dataset.name}/{change.path}')
+        self._comparison.record_edit(dataset, None, [change])
+        self._comparison.expect_bucket(dataset, [change.path])
+        return f'import the content of {dataset.name}/{change.path}'
+
     def _import(self, source, dataset, folder, changes):
         """The repetition must change nothing."""
         words = ['--delete'] * self._inputs.chance(0.3)
         for _ in range(self._random.randint(1, 2)):
-            self._service.cli('import', *words, source, f'{dataset.name}/{folder[:-1]}')
+            _, error = self._service.cli('import', *words, source, f'{dataset.name}/{folder[:-1]}')
+            expect_draft_warning(dataset, error)
             self._comparison.record_edit(dataset, None, [Change(folder[:-1])] * len(words) + changes)
         self._comparison.expect_bucket(dataset, [changes[0].path] * (changes[0].path in dataset.view('s3')))
         return f'import {words} {source} into {dataset.name}/{folder}'
