@@ -60,6 +60,9 @@ final class DiskSetupTests {
             #expect(try label("a") == original)
             try DiskLabel.repair(in: top + "/a")
         }
+        let text = try String(contentsOfFile: top + "/a/" + DiskLabel.fileName, encoding: .utf8)
+        try write(text.replacing("true", with: "false"), to: "a/" + DiskLabel.fileName)
+        #expect(try label("a") == original)
         try FileSystem.removeFile(top + "/a/" + DiskLabel.fileName)
         try await add("a")
         #expect(try label("a").id == original.id)

@@ -66,7 +66,8 @@ package struct DiskLabel: Equatable, Sendable {
         // The parser's details do not change the remedy.
         guard let document = try? JSONDecoder().decode(Document.self, from: Data(bytes)),
             let id = try? PeerID(document.id), let owner = try? PeerID(document.owner),
-            let storageID = StorageID(document.storageID), document.epoch < .max
+            let storageID = StorageID(document.storageID), document.epoch < .max,
+            document.checksum ?? document.expectedChecksum == document.expectedChecksum
         else { return nil }
         var label = DiskLabel(
             id: id, storageID: storageID, cluster: document.cluster, owner: owner,
@@ -80,10 +81,11 @@ package struct DiskLabel: Equatable, Sendable {
     package func save(to directory: String) throws {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.prettyPrinted, .sortedKeys]
-        let document = Document(
+        var document = Document(
             id: id.description, storageID: storageID.description, cluster: cluster,
             owner: owner.description, epoch: epoch, isAttached: isAttached,
             replaces: replaces?.description)
+        document.checksum = document.expectedChecksum
         let bytes = Array(try encoder.encode(document)) + [0x0A]
         for name in [Self.fileName, Self.copyName] {
             try FileSystem.saveFile(directory + "/" + name, bytes)
@@ -98,9 +100,19 @@ package struct DiskLabel: Equatable, Sendable {
         var epoch: UInt64
         var isAttached: Bool
         var replaces: String?
+        /// Releases up to 0.4.0 write none.
+        var checksum: String?
+
+        var expectedChecksum: String {
+            let fields = [
+                id, storageID, cluster, owner, "\(epoch)", "\(isAttached)", replaces ?? "",
+            ]
+            return Hexadecimal.text(
+                FactFolder.checksum(of: Array(fields.joined(separator: " ").utf8)))
+        }
 
         enum CodingKeys: String, CodingKey {
-            case id, cluster, owner, epoch, replaces
+            case id, cluster, owner, epoch, replaces, checksum
             case storageID = "storage_id"
             case isAttached = "attached"
         }

@@ -112,7 +112,7 @@ package struct FactFolder: Sendable {
         "\(page.kind.rawValue)-\(page.number)"
     }
 
-    private static func checksum(of bytes: [UInt8]) -> [UInt8] {
+    static func checksum(of bytes: [UInt8]) -> [UInt8] {
         withUnsafeBytes(of: XXH64.hash(bytes).littleEndian, Array.init)
     }
 }

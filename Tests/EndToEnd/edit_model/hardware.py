@@ -1,6 +1,7 @@
 """Steps of the lifetime test in which hardware misbehaves for a while, and no operator has to act."""
 import contextlib
 import glob
+import json
 import shutil
 import time
 
@@ -90,10 +91,11 @@ class Hardware:
         server, label = self._installation.owner_of(disk), disk.label
         if self._sequence.inputs.chance(0.5):
             server.stop()
-        (disk.path / 'disk.id').write_bytes(ROT)
+        rotten = self._random.choice([ROT, json.dumps(label | {'cluster': '0' * 16}).encode()])
+        (disk.path / 'disk.id').write_bytes(rotten)
         self.write(dataset)
         start_all(self._installation)
-        eventually(lambda: (disk.path / 'disk.id').read_bytes() != ROT, 'the label is still corrupt')
+        eventually(lambda: (disk.path / 'disk.id').read_bytes() != rotten, 'the label is still corrupt')
         expect(disk.label == label, 'the label has changed from %s to %s', label, disk.label)
         return f'the label of {disk.path.name} rots'
 
