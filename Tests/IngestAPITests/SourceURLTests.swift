@@ -38,6 +38,7 @@ struct SourceURLTests {
         #expect(try url.following("/c").credentials == Array("me:p@ss".utf8))
         #expect(try url.following("//other/c").credentials == nil)
         #expect(try url.following("http://h/c").credentials == nil)
+        #expect(throws: SourceURL.Invalid.self) { try url.following("caf\u{FFFD}.csv") }
         #expect(throws: SourceURL.Invalid.self) { try url.following("file:///c") }
         #expect(throws: SourceURL.Invalid.self) { try SourceURL(prefix: "https://h/?sig=1") }
     }

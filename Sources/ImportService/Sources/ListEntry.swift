@@ -30,7 +30,8 @@ struct ListEntry: Equatable {
                 .badParameter, "\(url) needs a path of 1 to \(Self.pathByteLimit) bytes after it")
         }
         guard fields.sha256.isEmpty || ListFormat.isDigest(fields.sha256, length: 64) else {
-            throw ImportFailure(.badParameter, "a SHA-256 has 64 hexadecimal digits")
+            throw ImportFailure(
+                .badParameter, "a SHA-256 has 64 hexadecimal digits; quote a path that has spaces")
         }
         object = SourceObject(
             name: path.bytes, url: fields.url,

@@ -81,6 +81,10 @@ package struct SourceURL: Equatable, Sendable, CustomStringConvertible {
 
     /// The target of a redirect. Credentials apply only within their origin.
     package func following(_ location: String) throws(Invalid) -> SourceURL {
+        // The header's parser has replaced a byte, so the request would be for another path.
+        guard !location.unicodeScalars.contains("\u{FFFD}") else {
+            throw Invalid(reason: "it has an unescaped byte that is not UTF-8")
+        }
         let first = location.prefix { !"/?#".contains($0) }
         let directory = path.lastIndex(of: "/").map { String(path[...$0]) } ?? "/"
         let absolute =
