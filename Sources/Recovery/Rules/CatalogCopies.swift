@@ -18,7 +18,7 @@ struct CatalogCopies {
     /// Where a fact says that a claim exists.
     private var sightings: [Int: LogIndex] = [:]
 
-    private let spread: Spread
+    private var spread: Spread
     private let now: LogTime
     /// No lock that ends later has ended, even if the clock is fast.
     private let trusted: LogTime
@@ -36,6 +36,7 @@ struct CatalogCopies {
             clusters.append(RecordCopy(value: cluster, position: fact.sequence))
             lineage.add(cluster.coverage, of: fact.sequence.epoch)
         }
+        self.spread = spread.including(clusters.last?.value.holders ?? [])
         for fact in facts.all(.catalog) + facts.all(.formerDataset) { try add(fact) }
         for file in records { add(file) }
         noteOmittedClaims()
