@@ -45,8 +45,16 @@ final class EtcdServer: Sendable {
         ]
         var pointers = arguments.map { strdup($0) } + [nil]
         defer { for pointer in pointers { free(pointer) } }
+        // If the tests crash or time out, an inherited pipe would block whoever reads their output.
+        var actions = posix_spawn_file_actions_t()
+        posix_spawn_file_actions_init(&actions)
+        defer { posix_spawn_file_actions_destroy(&actions) }
+        for stream in [STDOUT_FILENO, STDERR_FILENO] {
+            posix_spawn_file_actions_addopen(
+                &actions, stream, directory + ".log", O_WRONLY | O_CREAT | O_APPEND, 0o600)
+        }
         var process: pid_t = 0
-        let code = posix_spawnp(&process, "etcd", nil, nil, &pointers, environ)
+        let code = posix_spawnp(&process, "etcd", &actions, nil, &pointers, environ)
         guard code == 0 else {
             throw Missing(
                 description: "etcd does not start (errno \(code)): apt-get install etcd-server")
