@@ -243,8 +243,8 @@ package final class EtcdLog: ClusterLog {
     }
 
     package func nextEntries(after index: LogIndex) async throws(LogError) -> [LogEntry] {
-        guard !isClosed.withLock({ $0 }) else { throw .closed(cause: Self.closedCause) }
-        let entries = try await feed(after: index).take().map {
+        guard let feed = feed(after: index) else { throw .closed(cause: Self.closedCause) }
+        let entries = try await feed.take().map {
             LogEntry(index: head.index(of: $0.index.rawValue), proposal: $0.proposal)
         }
         if let last = entries.last { note(last.index) }
@@ -331,9 +331,12 @@ package final class EtcdLog: ClusterLog {
     // MARK: Helpers
 
     /// The feed whose next entry follows `index`: the one there is, unless it stands elsewhere.
-    private func feed(after index: LogIndex) -> EtcdLogFeed {
+    /// `nil` once the log is closed.
+    private func feed(after index: LogIndex) -> EtcdLogFeed? {
         let revision = LogIndex(rawValue: head.revision(of: index))
         return feed.withLock { feed in
+            // Checked under this lock, so that `close` cannot miss a new feed.
+            guard !isClosed.withLock({ $0 }) else { return nil }
             if let feed, feed.taken == revision { return feed }
             feed?.close()
             let new = EtcdLogFeed(

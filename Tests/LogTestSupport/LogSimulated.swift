@@ -106,17 +106,18 @@ final class SimulatedLog: ClusterLog {
         }
     }
 
+    private var hasEnded: Bool { Task.isCancelled || isClosed.withLock { $0 } }
+
     func nextEntries(after index: LogIndex) async throws(LogError) -> [LogEntry] {
         while true {
-            if isClosed.withLock({ $0 }) || Task.isCancelled { throw .closed(cause: "closed") }
+            if hasEnded { throw .closed(cause: "closed") }
             let batch = engine.batch(after: index)
             if !batch.isEmpty { return batch }
             await withTaskCancellationHandler {
                 await withCheckedContinuation { continuation in
                     let isStale = engine.contents.withLock { contents in
-                        // Looked at under the lock: an entry or a cancellation that came since the
-                        // look above would otherwise ring before anyone listens.
-                        if Task.isCancelled || (contents.entries.last?.index ?? index) > index {
+                        // Checked again under the lock, so that no wake-up is lost.
+                        if hasEnded || (contents.entries.last?.index ?? index) > index {
                             return true
                         }
                         contents.consumers.append(continuation)

@@ -183,6 +183,27 @@ import Testing
         }
     }
 
+    /// A consumer that misses the close waits until the time limit cancels it.
+    @Test(arguments: LogKind.allCases)
+    func closingEndsAConsumerThatIsAboutToWait(kind: LogKind) async throws {
+        let harness = try LogHarness(kind, isFaulty: false)
+        for round in 0..<2000 {
+            try Task.checkCancellation()
+            let log = harness.makeLog()
+            let start = ContinuousClock.now + .microseconds(200)
+            await withDiscardingTaskGroup { group in
+                group.addTask {
+                    await #expect(throws: LogError.self) {
+                        while .now < start {}
+                        return try await log.nextEntries(after: .beforeFirst)
+                    }
+                }
+                while .now < start + .nanoseconds(round % 100 * 50) {}
+                log.close()
+            }
+        }
+    }
+
     private func appendAtOnce(_ count: Int, salt: UInt8, to driver: PinsetDriver) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for number in 0..<count {
