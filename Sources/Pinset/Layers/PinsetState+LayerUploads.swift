@@ -21,9 +21,14 @@ extension UploadOptions {
 
 /// The open uploads that keep a compaction from replacing layers.
 extension PinsetState {
+    /// A read keeps only the shards, so it does not prevent their replacement.
+    func uploadUnlessRead(_ id: UploadID) -> UploadRecord? {
+        uploads[id].flatMap { clusterVersion >= 5 && $0.options.isForReading ? nil : $0 }
+    }
+
     /// The open uploads that are one of these layers or hold one, ascending.
     package func openUploads(keeping layers: Set<UploadID>) -> [UploadRecord] {
-        openUploads.compactMap { uploads[$0] }.filter {
+        openUploads.compactMap(uploadUnlessRead).filter {
             layers.contains($0.id) || !layers.isDisjoint(with: $0.heldLayers)
         }.sorted { $0.id < $1.id }
     }
@@ -31,7 +36,8 @@ extension PinsetState {
     /// Whether a layer is, or is held by, an upload that can stay open for days.
     package func isKeptForClient(_ layer: UploadID) -> Bool {
         openUploads.contains { id in
-            uploads[id].map { !$0.options.isBrief && (id == layer || $0.holds(layer)) } ?? false
+            guard let upload = uploadUnlessRead(id) else { return false }
+            return !upload.options.isBrief && (id == layer || upload.holds(layer))
         }
     }
 

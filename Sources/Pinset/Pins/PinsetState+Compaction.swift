@@ -62,8 +62,11 @@ extension PinsetState {
 
     private func isUnused(_ layer: UploadID, after plan: Relayering) -> Bool {
         guard let manifest = manifests[layer], manifest.owner != .releasing else { return true }
-        return manifest.owner == .base && !manifest.stacks.isEmpty && !isBase(layer)
-            && manifest.stacks.ids.allSatisfy { plan.layers(of: $0)?.contains(layer) == false }
+        guard manifest.owner == .base, !isBase(layer) else { return false }
+        if manifest.stacks.isEmpty {
+            return clusterVersion >= 5 && openUploads(keeping: [layer]).isEmpty
+        }
+        return manifest.stacks.ids.allSatisfy { plan.layers(of: $0)?.contains(layer) == false }
     }
 
     private func replacement(

@@ -3,13 +3,12 @@ import ShardPlanner
 
 /// Uploads that reuse the shards of a base (RFC 0020).
 extension PinsetState {
-    /// Whether a client's open upload builds on this layout, draft write or layer. A read keeps
-    /// only the shards, so it does not prevent their replacement.
+    /// Whether a client's open upload builds on this layout, draft write or layer.
     package func isBase(_ id: UploadID) -> Bool {
         openUploads.contains { open in
-            guard let upload = uploads[open], upload.options.purpose == .content,
-                clusterVersion < 5 || !upload.options.isForReading
-            else { return false }
+            guard let upload = uploadUnlessRead(open), upload.options.purpose == .content else {
+                return false
+            }
             return upload.options.base == id || upload.options.sources.contains(id)
                 || upload.holds(id)
         }
@@ -116,5 +115,5 @@ extension UploadOptions {
         request?.isBatch = true
     }
 
-    fileprivate var isForReading: Bool { name.isEmpty && request?.isBatch == true }
+    var isForReading: Bool { name.isEmpty && request?.isBatch == true }
 }

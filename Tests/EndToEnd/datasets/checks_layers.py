@@ -1,12 +1,12 @@
 """Reads of versions that share layers, and adds to them, while peers, indexes and layers disappear."""
 from catalog import mark
-from reads.checks_index import FAST, PARTIAL, expect_tree, listing, untar, upload
+from reads.checks_index import FAST, PARTIAL, download_during_compaction, expect_tree, listing, upload
 from client import Client
 from cluster import MIB, Cluster, copies, dataset
 from daemon import eventually, expect
 from forms import random_bytes
 from standing import CORRUPTION, expects_errors
-from wire import Exchange
+
 
 # One file per shard, and more shards than a flat new version may have.
 FILE_COUNT = 70
@@ -52,10 +52,9 @@ def a_coded_stack_is_read_without_its_indexes_and_a_peer(bench):
 
 
 @expects_errors(CORRUPTION)
-@mark('full')
-def a_download_of_a_stack_continues_after_compaction(bench):
+def download_a_stack(bench, is_held):
     with Cluster(bench, peers=2) as cluster:
-        holder, reader = cluster.peers
+        holder = cluster.peers[0]
         options = {'user_allocations': holder.id, 'shard_size': MIB + 1000, 'chunker': 'size-524288'} | copies(1)
         original = dataset('moved', *[MIB // 2] * 2 * FILE_COUNT)
         base, = versions(holder, original, 0, **options)[0]
@@ -63,13 +62,21 @@ def a_download_of_a_stack_continues_after_compaction(bench):
         roots, files = versions(holder, kept, 0, **options | {'base': 'data'})
         expect_stack(holder, base, roots[0])
         old = set(holder.shard_paths)
-        with Exchange(reader.api, 'GET', f'/ipfs/{roots[0]}?format=tar') as download:
-            answer = download.answer_head()
+        def remove():
             versions(holder, files | {'later': b'file'}, 0, **options | {'base': 'data'})
             holder.unpin(base)
-            Client(bench, holder.api).run('compact', '--all')
-            eventually(lambda: old - set(holder.shard_paths), 'no shard was dropped')
-            expect(untar(b''.join(download.answer_pieces(answer))) == files, 'the download differs')
+            download_during_compaction(
+            bench, cluster, roots[0], files, remove, lambda: old - set(holder.shard_paths), is_held)
+
+
+@mark('full')
+def a_download_of_a_stack_continues_after_compaction(bench):
+    download_a_stack(bench, is_held=False)
+
+
+@mark('full')
+def a_download_of_a_stack_does_not_postpone_compaction(bench):
+    download_a_stack(bench, is_held=True)
 
 
 @mark('full')
@@ -93,4 +100,4 @@ def a_stack_names_its_lost_files_and_adding_again_heals(bench):
 
 CHECKS = [
     a_coded_stack_is_read_without_its_indexes_and_a_peer, a_download_of_a_stack_continues_after_compaction,
-    a_stack_names_its_lost_files_and_adding_again_heals]
+    a_download_of_a_stack_does_not_postpone_compaction, a_stack_names_its_lost_files_and_adding_again_heals]

@@ -276,21 +276,47 @@ def a_rebuilt_index_of_a_version_omits_dead_blocks(bench):
         expect(daemon.api.get(f'/bases/{root}/blocks').body == live == digests, 'the index lists other blocks')
 
 
-@mark('full')
-def a_download_continues_after_compaction_has_moved_its_blocks(bench):
+def download_during_compaction(bench, cluster, root, files, remove, is_compacted, is_held):
+    """Downloads through the second peer while the first calls `remove` and compacts.
+
+    A download that begins in read-only mode cannot hold its shards, so it must follow the moved blocks.
+    """
+    holder, reader = cluster.peers
+    client = Client(bench, reader.api)
+    client.run('read-only', 'off' if is_held else 'on')
+    with Exchange(reader.api, 'GET', f'/ipfs/{root}?format=tar') as download:
+        answer = download.answer_head()
+        client.run('read-only', 'off')
+        cluster.expect_agreement()
+        remove()
+        Client(bench, holder.api).run('compact', '--all')
+        if not is_held:
+            eventually(is_compacted, 'the old shards were not dropped')
+        expect(untar(b''.join(download.answer_pieces(answer))) == files, 'the download differs')
+    eventually(is_compacted, 'the old shards outlive the download')
+
+
+def download_a_flat_layout(bench, is_held):
     files = dataset('moved', *[MIB] * 96)
     kept = dict(list(files.items())[::2])
     with Cluster(bench, peers=2) as cluster:
-        holder, reader = cluster.peers
+        holder = cluster.peers[0]
         base = cluster.add(files, user_allocations=holder.id, **copies(1))
         root = cluster.add(kept, base=base, user_allocations=holder.id, **copies(1))
         old = set(holder.shard_paths)
-        with Exchange(reader.api, 'GET', f'/ipfs/{root}?format=tar') as download:
-            answer = download.answer_head()
-            holder.unpin(base)
-            Client(bench, holder.api).run('compact', '--all')
-            eventually(lambda: len(old & set(holder.shard_paths)) <= 1, 'the old shards were not dropped')
-            expect(untar(b''.join(download.answer_pieces(answer))) == kept, 'the download differs')
+        download_during_compaction(
+            bench, cluster, root, kept, lambda: holder.unpin(base), lambda: len(old & set(holder.shard_paths)) <= 1,
+            is_held)
+
+
+@mark('full')
+def a_download_continues_after_compaction_has_moved_its_blocks(bench):
+    download_a_flat_layout(bench, is_held=False)
+
+
+@mark('ci')
+def a_download_does_not_postpone_compaction(bench):
+    download_a_flat_layout(bench, is_held=True)
 
 
 @mark('full')
@@ -398,5 +424,5 @@ CHECKS = [
     a_corrupt_remote_replica_is_bypassed_and_checked_by_its_holder, reads_do_not_wait_for_a_frozen_peer,
     coded_shards_are_read_by_bare_cid_with_and_without_an_index, the_whole_cluster_dag_of_many_shards_is_served,
     stalled_downloads_share_one_memory_budget, a_disk_fault_during_a_backfill_is_retried,
-    an_upload_that_resumes_after_a_kill_gets_the_same_index,
+    an_upload_that_resumes_after_a_kill_gets_the_same_index, a_download_does_not_postpone_compaction,
 ]
