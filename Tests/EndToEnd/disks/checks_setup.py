@@ -11,7 +11,7 @@ from client import Client
 from cluster import MIB, copies, dataset
 from daemon import CheckFailed, CheckSkipped, eventually, expect
 from disks.servers import Disk, Server, Servers, server
-from releases.checks_release import expect_activated, released_daemon, switch
+from releases.checks_release import expect_activated, released_daemon, released_version, switch
 from standing import DISK_FAULTS, expects_errors
 
 
@@ -188,7 +188,8 @@ def merge_cluster(bench, hosts, program):
         cluster.peers.append(peer)
     kept, merged = cluster.peers[:hosts], cluster.peers[hosts:]
     with cluster:
-        cluster.expect_voters(3 if hosts < 3 or program == bench.options.daemon else 5)
+        # A host has one vote from cluster version 4 on.
+        cluster.expect_voters(3 if hosts < 3 or program == bench.options.daemon or released_version() >= 4 else 5)
         datasets = {}
         for options in [copies(2), *[{'erasure': '2+1'}] * (hosts >= 3)]:
             files = dataset(str(options), 4 * MIB, 1000)

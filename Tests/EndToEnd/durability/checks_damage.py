@@ -167,6 +167,7 @@ def a_damaged_copy_makes_room_for_the_next_one(bench):
         cluster.expect_reads(root, files)
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def a_file_that_is_gone_hides_no_other_one(bench):
     content = random_bytes('gone', 7 * MIB)

@@ -247,6 +247,7 @@ def fragments_are_rebalanced_and_drained(bench):
         expect(contents(cluster.peers) == original, 'the moved fragments differ from the original ones')
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def a_peer_restored_without_its_shards_gets_its_fragments_back(bench):
     files, backup = dataset('restore', MIB, MIB), bench.directory / 'backup'

@@ -9,7 +9,7 @@ from client import VERIFICATION_FAILED, Client
 from cluster import MIB, Cluster, copies, dataset, entries
 from daemon import eventually, expect
 from forms import add
-from standing import FAILED_REQUESTS, expects_errors
+from standing import CORRUPTION, FAILED_REQUESTS, expects_errors
 
 
 @expects_errors(FAILED_REQUESTS)
@@ -37,6 +37,7 @@ def workers_report_their_backlog_and_last_error(bench):
     expect_report(run(daemon, 'rebuild'), '"renamed@1"')
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def index_files_are_repaired_moved_and_dropped(bench):
     files = dataset('index', MIB, MIB)

@@ -50,6 +50,7 @@ class Ending:
         problems = [line for line in report if line.startswith(('lost', 'missing', 'conflict')) and 'name' not in line]
         expect(not problems, 'the rebuild without %s reports %s', lost.directory.name, problems)
         rescue.start()
+        service.cli('recovery', 'finish')
         self._commit_everything(Comparison(service, copy.deepcopy(self._comparison.datasets)))
         rescue.stop()
         start_all(self._cluster)

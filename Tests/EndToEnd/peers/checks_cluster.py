@@ -772,6 +772,7 @@ def an_upload_is_not_done_while_only_lost_peers_have_a_part_of_it(bench):
         coordinator.expect_reads(done.headers['upload-root'], content)
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def a_part_of_an_upload_that_loses_a_copy_gets_another_one(bench):
     content = random_bytes('for days', 5 * MIB)
@@ -799,6 +800,7 @@ def a_part_of_an_upload_that_loses_a_copy_gets_another_one(bench):
         expect_live_copies(cluster, 2)
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def an_upload_ends_when_the_last_copy_of_a_part_is_lost(bench):
     content = random_bytes('lost part', 5 * MIB)
@@ -884,6 +886,7 @@ def shards_of_a_lost_peer_get_new_copies_after_the_grace_period(bench):
         bench.note = '%d shards' % len(before)
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def verify_tells_what_nobody_can_send_now_from_what_is_damaged(bench):
     with Cluster(bench) as cluster:
@@ -1057,7 +1060,7 @@ def a_peer_that_others_cannot_call_is_named(bench):
         errors = {member['peername']: member['error'] for member in cluster.peers[0].api.get_lines('/peers')}
         expect(errors['apart'] and not errors['p0'], 'the peers are listed with %s', errors)
         told = client.health()
-        expect(re.search(r'peer apart .* is unreachable from', told), 'health says: %s', told)
+        expect('peer apart is unreachable from p0' in told, 'health says: %s', told)
         expect(re.search(r'apart.* unreachable ', client.run('peers')[0]), 'the list does not tell')
         # The other one can.
         errors = [member['error'] for member in apart.api.get_lines('/peers')]

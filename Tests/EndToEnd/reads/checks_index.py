@@ -319,6 +319,7 @@ def a_download_does_not_postpone_compaction(bench):
     download_a_flat_layout(bench, is_held=True)
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def a_corrupt_remote_replica_is_bypassed_and_checked_by_its_holder(bench):
     files = tree('corrupt')
