@@ -33,14 +33,16 @@ NOT_REACHED = {
         'RecoverCommand run: DirectoryLock',
         'StateCommand run: DirectoryLock', 'StateCommand run: DirectoryLock 2', 'StateCommand run: DirectoryLock 3',
         'StateCommand run: removeFile', 'StateCommand run: synchronizeDirectory',
-        'RebuildCommand run: DirectoryLock', 'RebuildCommand save: removeFile',
-        'RebuildCommand save: removeTree', 'RebuildCommand save: rename',
-        'RebuildCommand save: synchronizeDirectory', 'RebuildCommand newFolder: makeDirectory',
-        'RebuildCommand setStateAside: rename', 'BackupCommand run: makeDirectory', 'BackupCommand run: DirectoryLock'),
+        'RebuildCommand run: DirectoryLock', 'RecoverCommand run: saveFile',
+        'RecoveryPipeline discardState: removeTree', 'RecoveryPipeline install: removeFile',
+        'RecoveryPipeline install: synchronizeDirectory', 'StateFiles commit: rename',
+        'StateFiles makeFormerFolder: makeDirectory', 'StateFiles prepare: removeTree', 'StateFiles setAside: rename',
+        'BackupCommand run: makeDirectory', 'BackupCommand run: DirectoryLock'),
     'backups are made by another command, or where they are asked for': (
         'Backup save: removeTree', 'Backup save: makeDirectory', 'Backup save: synchronizeDirectory', 'Backup save: rename',
         'Backup save: removeTree 2', 'Backup save: synchronizeDirectory 2', 'Backup copy: saveFile',
-        'Backup removeDatabase: removeFile', 'Backup copyState: rename', 'Backup copyState: synchronizeDirectory',
+        'StateFiles removeUnfinished: removeFile', 'StateFiles copy: rename', 'StateFiles copy: synchronizeDirectory',
+        'RegularBackups save: removeTree 3', 'RegularBackups save: saveFile',
         'RegularBackups save: makeDirectory', 'RegularBackups save: removeTree', 'RegularBackups save: removeTree 2'),
     'a reading of all shards that takes less than a minute is not noted': ('DiskScrubber note: saveFile',),
     'only after a change that failed': (
@@ -72,23 +74,23 @@ NOT_REACHED = {
         'JournaledFiles restore: removeFile', 'JournaledFiles restore: writeAll', 'JournaledFiles restore: makeDirectory',
         'JournaledFiles restore: rename'),
     'only a file that the journal cannot take needs it': ('DiskJournal save: saveFile', 'JournaledFiles stage: removeFile'),
+    'only a shard in memory that bypasses the journal needs it': (
+        'BufferedFile save: writeAll', 'BufferedFile save: writeAll 2'),
     'only a separate disk is probed': (
         'DiskProbe writeAndRead: FileDescriptor', 'DiskProbe writeAndRead: writeAll',
         'DiskProbe writeAndRead: synchronizeData'),
     'only a command that prepares or recovers separate disks does it': (
         'ConfigurationEdit save: saveFile', 'DiskAddition apply: makeDirectory', 'DiskAddition apply: makeDirectory 2',
         'DiskAddition lock: DirectoryLock', 'DiskLabel save: saveFile',
-        'NoShardsMarker save: saveFile', 'RootRecords+Mirrors recover: makeDirectory'),
+        'NoShardsMarker save: saveFile'),
     'only separate disks have copies of the root records': (
         'RecordFolder remove: removeFile', 'RecordFolder save: makeDirectory',
-        'RecordFolder save: saveFile', 'RecordFolder save: saveFile 2', 'RecordFolder setAside: makeDirectory',
+        'RecordFolder save: saveFile', 'RecordFolder save: saveFile 2', 'RecordFolder keptPath: makeDirectory',
         'RecordFolder setAside: rename', 'RecordFolder setAside: synchronizeDirectory'),
     'only a recovery in place or an adoption does it': (
         'AdoptionFiles noteRecovery: removeFile', 'AdoptionFiles requireRecovery: saveFile',
-        'AdoptionFiles saveName: saveFile', 'LocalClock saveReading: saveFile', 'RecoverCommand discardState: removeTree',
-        'RecoverCommand+Disks recoverInPlace: saveFile', 'RootRecords+Mirrors keep: makeDirectory',
-        'RootRecords+Mirrors keep: makeDirectory 2', 'ServerSurvey read: removeTree',
-        'ServerSurvey scan: makeDirectory'),
+        'AdoptionFiles saveName: saveFile', 'LocalClock saveReading: saveFile', 'RootRecords+Mirrors keep: saveFile',
+        'ServerSurvey+Reading read: removeTree', 'ServerSurvey+Reading scan: makeDirectory'),
     'only a daemon with separate disks does it': (
         'DiskEnvironment removeUnusedCatalogues: removeTree', 'DiskSupervisor open: DirectoryLock'),
     'only `ingestd reassemble` does it': (
@@ -107,8 +109,7 @@ BY_CHANCE = {
     'ShardStore renew: synchronizeDirectory', 'JournaledFiles flush: synchronizeFileSystem',
     'JournaledFiles flush: synchronizeData', 'JournaledFiles flush: synchronizeDirectory',
     'UnknownFiles makeFolders: makeDirectory', 'UnknownFiles makeFolders: makeDirectory 2',
-    'RootRecords setAside: rename', 'RootRecords setAside: removeFile',
-    'RootRecords setAside: synchronizeDirectory', 'RootRecords setAside: synchronizeDirectory 2',
+    'RootRecords setAside: rename', 'RootRecords setAside: synchronizeDirectory',
     'ShardStore+Removal setAside: rename', 'ShardStore+Removal setAside: synchronizeDirectory',
     'ShardStore+Removal setAside: synchronizeDirectory 2'}
 LOGGING = re.compile(r'\blog(?:ger)?\.')

@@ -314,6 +314,7 @@ def endure_a_hang(bench, cluster, disk, hang):
     bench.note = f'slowest request {slowest:.1f} s; down {stop_seconds:.1f} s after SIGTERM'
 
 
+@expects_errors('disk is offline')
 @mark('full', exclusive=True)
 def a_disk_hangs_for_five_minutes(bench):
     faults = Faults(bench)
