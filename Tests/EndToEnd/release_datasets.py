@@ -42,7 +42,7 @@ LISTINGS = (
 def s3_client(daemon, credentials=None):
     """Without credentials, those of the admin."""
     host, port = daemon.environment['INGESTD_S3_LISTEN'].split(':')
-    return S3Client(API(host, int(port)), credentials or daemon.api.get_json('/s3/credentials'))
+    return S3Client(API(host, int(port), tls=daemon.tls), credentials or daemon.api.get_json('/s3/credentials'))
 
 
 def populate(daemons):

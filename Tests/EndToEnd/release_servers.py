@@ -8,8 +8,9 @@ import subprocess
 from client import REFUSED, Client
 from daemon import expect
 from datasets.checks_edits import put
-from release_datasets import digest_of, tree_of
+from release_datasets import digest_of, s3_client, tree_of
 from trees import synchronize
+from wire import trusting
 
 BACKUP, EXPORT = 'backup', 'state.ndjson'
 LISTINGS = ('/imports', *(f'/catalog/{name}/versions' for name in ('imported', 'compressed', 'locked')))
@@ -33,7 +34,17 @@ def configure(bench, daemons):
 
 def initialize(daemon, *words):
     disks = [f'--disk={disk}' for disk in disks_of(daemon)]
-    _ingestd(daemon, 'init', *words, *disks)
+    _ingestd(daemon, 'init', *words, *disks, '--tls', 'localhost')
+    use_tls(daemon)
+
+
+def use_tls(daemon):
+    """From release 0.5.0 on, a fixture has certificates. Its settings have the paths at which it was made."""
+    if (authority := daemon.directory / 'api-ca.crt').exists():
+        daemon.tls = trusting(authority)
+        daemon.environment |= {
+            'INGESTD_API_TLS_CERTIFICATE': str(daemon.directory / 'api.crt'),
+            'INGESTD_API_TLS_KEY': str(daemon.directory / 'api.key')}
 
 
 def populate(bench, daemon):
@@ -43,9 +54,24 @@ def populate(bench, daemon):
     put(daemon.api, {'text': b'compressible\n' * 20_000}, name='compressed', target='/', compress=True)
     put(daemon.api, {'evidence': b'locked'}, name='locked', target='/', erasure='2+1')
     client.run('dataset', 'lock', 'locked@1', '--for', '36000d')
+    # A commit of only attributes amends the version instead of making one.
+    s3 = s3_client(daemon)
+    s3.request('PUT', 'amended')
+    s3.request('PUT', 'amended/key', headers={'content-type': 'text/csv'}, body=b'1,2\n')
+    client.run('commit', 'amended')
+    s3.put_tags('amended/key', {'reviewed': 'yes'})
+    client.run('commit', 'amended')
     return {
+        'amended': describe_amended(daemon),
         'versions': {name: digest_of(tree_of(daemon, name)) for name in ('imported', 'compressed', 'locked')},
         'audit': daemon.api.get_lines('/audit')}
+
+
+def describe_amended(daemon):
+    s3 = s3_client(daemon)
+    return {
+        'versions': [version['version'] for version in daemon.api.get_lines('/catalog/amended/versions')],
+        'tags': {bucket: s3.tags(f'{bucket}/key') for bucket in ('amended', 'amended--1')}}
 
 
 def save_copies_of_the_state(daemon):
@@ -60,6 +86,8 @@ def _ingestd(daemon, *words):
 def expect_complete(bench, daemon, saved):
     for name, digests in saved['versions'].items():
         expect(digest_of(tree_of(daemon, name)) == digests, '%s has other files than it had', name)
+    if amended := saved.get('amended'):
+        expect((found := describe_amended(daemon)) == amended, 'the amended dataset has %s, expected %s', found, amended)
     shard, = daemon.api.get_json('/shards/compressed')['shards']
     expect('compressed_bytes' in shard, 'the shard is not compressed: %s', shard)
     Client(bench, daemon.api).run('dataset', 'rm', 'locked@1', status=REFUSED)
