@@ -523,6 +523,9 @@ let package = Package(
 if Context.environment["INGEST_PROGRAMS_ONLY"] != nil {
     package.targets.removeAll { $0.isTest || $0.path != nil }
 }
+if Context.environment["INGEST_NO_BENCHMARKS"] != nil {
+    package.targets.removeAll { $0.path?.hasPrefix("benchmarks/") == true }
+}
 
 // `Tests/Fuzzing/run` links instrumented modules. Other builds must not have unsafe flags.
 if Context.environment["INGEST_FUZZING"] != nil {

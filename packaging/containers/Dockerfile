@@ -2,6 +2,7 @@
 FROM swift:6.3-bookworm AS build
 WORKDIR /src
 COPY . .
+# The script builds with the Swift packages in dependency-versions.txt.
 RUN Scripts/package /out
 
 FROM debian:bookworm-slim
