@@ -148,8 +148,8 @@ let package = Package(
         .target(
             name: "Recovery",
             dependencies: [
-                "ClusterCore", "ErasureCoding", "EtcdSupervisor", "IngestAPI", "Multiformats",
-                "PeerRuntime", "Pinset",
+                "ClusterCore", "DatasetIndex", "ErasureCoding", "EtcdSupervisor", "IngestAPI",
+                "Multiformats", "PeerRuntime", "Pinset",
                 "PosixIO", "ReplicatedLog", "ShardPlanner", "ShardStorage", "Spill",
                 .product(name: "Logging", package: "swift-log"),
             ]),

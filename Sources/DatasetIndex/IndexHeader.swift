@@ -38,7 +38,12 @@ struct IndexHeader: Sendable {
 }
 
 extension IndexHeader {
-    init(decoding bytes: UnsafeRawBufferPointer) throws {
+    init(startOf bytes: [UInt8]) throws {
+        guard bytes.count >= Self.byteCount else { throw CorruptIndex("it has no header") }
+        self = try bytes.withUnsafeBytes { try IndexHeader(decoding: $0) }
+    }
+
+    private init(decoding bytes: UnsafeRawBufferPointer) throws {
         guard bytes.word(at: 0) == Self.magic else { throw CorruptIndex("unknown format") }
         shardCount = try bytes.number(at: 1)
         entryCount = try bytes.number(at: 2)

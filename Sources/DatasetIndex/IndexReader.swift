@@ -13,11 +13,9 @@ package struct IndexReader: Sendable {
     ///   - byteCount: The length of `source`.
     ///   - root: The dataset that the index must belong to.
     package init(_ source: any PositionedReader & Sendable, byteCount: Int, root: CID) throws {
-        guard byteCount >= IndexHeader.byteCount else { throw CorruptIndex("it has no header") }
         self.source = source
-        header = try source.bytes(at: 0, count: IndexHeader.byteCount).withUnsafeBytes {
-            try IndexHeader(decoding: $0)
-        }
+        header = try IndexHeader(
+            startOf: source.bytes(at: 0, count: min(byteCount, IndexHeader.byteCount)))
         guard header.indexByteCount == byteCount else {
             throw CorruptIndex("it has \(byteCount) bytes, expected \(header.indexByteCount)")
         }
@@ -150,7 +148,7 @@ package struct IndexReader: Sendable {
 }
 
 extension PositionedReader {
-    fileprivate func bytes(at offset: Int, count: Int) throws -> [UInt8] {
+    func bytes(at offset: Int, count: Int) throws -> [UInt8] {
         guard count > 0 else { return [] }
         return try [UInt8](unsafeUninitializedCapacity: count) { space, filled in
             try read(

@@ -41,8 +41,6 @@ extension ReconcileWorkflow {
         /// A file has no claim left. `others` are the shard's other unclaimed files. The claim
         /// numbers must be read before the state. A `check` must follow if `backlog` is positive.
         case released(ShardCopyID, lastClaim: UInt64, others: [ShardCopyID: UInt64])
-        /// Some files that `setAside` names are dataset indexes, and have not been moved.
-        case foundIndexes([ShardCopyID])
         /// Repair has given a kept file another generation.
         case renamed(ShardCopyID, to: ShardCopyID)
         /// The files of a drop are deleted and closed.

@@ -82,8 +82,6 @@ package struct ReconcileWorkflow: Sendable {
             return files + checkUploads(activity, in: state)
         case .released(let copy, let lastClaim, let others):
             return release(copy, lastClaim: lastClaim, others: others, in: state)
-        // They are derived, so even a pending recovery does not need them.
-        case .foundIndexes(let copies): return copies.map(Action.removeUnknown)
         case .dropped(let drop): return [.confirm(drop)]
         case .confirmed(let drop): dropping.remove(drop)
         case .changed(let changes): note(changes)

@@ -349,10 +349,7 @@ package final class Reconciler: BackgroundWorker {
             }
         case .remove, .removeUnknown:
             if let permit = action.permit { try await workers.run { _ = try store.remove(permit) } }
-        case .setAside(let copies):
-            let indexes = try await unknownFiles.indexes(among: copies)
-            try await handle(.foundIndexes(indexes))
-            try await unknownFiles.setAside(Set(copies).subtracting(indexes).inFileOrder)
+        case .setAside(let copies): try await unknownFiles.setAside(copies)
         case .reassess(let copy):
             let lastClaim = store.lastClaim(on: copy)
             if store.isClaimed(copy) { return }

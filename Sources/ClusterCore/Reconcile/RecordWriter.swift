@@ -257,22 +257,24 @@ final class RecordWriter: Sendable {
         -> RootRecordFile?
     {
         var shards: [RootRecordFile.Shard] = []
-        var lastFiles: [ShardFiles]? = content.listsShards(of: id) ? nil : []
-        while lastFiles == nil {
+        var placement: RootRecordFile.Placement?
+        while placement == nil, content.listsShards(of: id) {
             let slice = try await driver.read {
-                [peer, start = shards.count] state -> ([RootRecordFile.Shard], [ShardFiles]?)? in
+                [peer, start = shards.count]
+                state -> ([RootRecordFile.Shard], RootRecordFile.Placement?)? in
                 guard state.hasContent(of: id) || state.keepsLayer(id) else { return nil }
                 let slice = state.shards(ofUpload: id, from: start, limit: Self.sliceCount).map {
                     RootRecordFile.Shard($0, on: peer)
                 }
-                return (slice, slice.count < Self.sliceCount ? state.lastShardFiles(of: id) : nil)
+                let isLast = slice.count < Self.sliceCount
+                return (slice, isLast ? RootRecordFile.Placement(of: id, in: state) : nil)
             }
             guard let slice else { return nil }
             shards += slice.0
-            lastFiles = slice.1
+            placement = slice.1
         }
         var file = try RootRecordFile(id, content, shards: shards, on: peer)
-        file.lastFiles = lastFiles ?? []
+        if let placement { file.add(placement) }
         return file
     }
 

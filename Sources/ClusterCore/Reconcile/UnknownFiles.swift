@@ -19,14 +19,6 @@ struct UnknownFiles {
             .count
     }
 
-    /// The files of dataset indexes, which are derived and need not be kept.
-    func indexes(among copies: [ShardCopyID]) async throws -> [ShardCopyID] {
-        try await storage.workers.run { [store = storage.store] in
-            let paths = IndexFiles.find(among: copies.compactMap(store.path))
-            return copies.filter { store.path(of: $0).map(paths.contains) == true }
-        }
-    }
-
     /// Moves shard files and root records to the folder.
     func setAside(_ copies: [ShardCopyID] = [], records: [UploadID] = []) async throws {
         if copies.isEmpty, records.isEmpty { return }

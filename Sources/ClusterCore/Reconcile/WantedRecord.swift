@@ -12,6 +12,7 @@ struct RecordedUse {
     var write: SavedWrite?
     /// Set in the record of a single claim.
     var claim: SavedCatalog?
+    var index: RecordedIndex?
 
     var catalog: SavedCatalog? { pin?.catalog ?? claim }
     var isSequenced: Bool { pin != nil || root == nil }
@@ -28,7 +29,8 @@ extension RecordedUse {
     init(_ file: RootRecordFile) {
         self.init(
             root: file.layer == nil && file.claim == nil ? file.commit.root : nil,
-            pin: file.sequenced?.pin, write: file.layer?.write, claim: file.claim?.catalog)
+            pin: file.sequenced?.pin, write: file.layer?.write, claim: file.claim?.catalog,
+            index: file.index)
     }
 }
 
@@ -39,6 +41,7 @@ extension RecordedUse {
 /// the last write of each draft takes its place.
 struct WantedRecord {
     let content: RootRecordFile.Content
+    private let index: RecordedIndex?
     /// The datasets that this record must describe as they are now.
     private let currentDatasets: [Dataset]
 
@@ -48,6 +51,7 @@ struct WantedRecord {
             return nil
         }
         self.content = content
+        index = content.listsShards(of: id) ? state.recordedIndex(of: id) : nil
         switch content {
         case .pin(let sequenced):
             currentDatasets = SequencedClaims(sequenced)?.datasetsOfNewestVersions ?? []
@@ -77,7 +81,7 @@ struct WantedRecord {
         let datasets = stored.catalog?.datasets ?? stored.write.map { [$0.dataset] } ?? []
         let saved = Dictionary(datasets.map { ($0.id, $0) }) { first, _ in first }
         return stored.root == wanted.root && stored.pin?.record == wanted.pin?.record
-            && stored.pin?.removedUntil == wanted.pin?.removedUntil
+            && stored.pin?.removedUntil == wanted.pin?.removedUntil && stored.index == index
             && Self.isSame(stored.catalog, wanted.catalog)
             && Self.isSame(stored.write, wanted.write)
             && currentDatasets.allSatisfy { saved[$0.id] == $0 }

@@ -52,7 +52,7 @@ extension LayerBuilder {
     package func take(_ root: CID, from source: DatasetReader, copyingShardsUpTo limit: Int)
         async throws
     {
-        try await source.walk(root, entering: mustEnter) { block, bytes in
+        try await source.walk(root, keepsLocations: true, entering: mustEnter) { block, bytes in
             try await add(block, bytes, copyingShardsUpTo: limit)
         }
     }

@@ -8,6 +8,8 @@ package struct RecordedLayer: Sendable {
     let root: CID
     let shards: [ShardDescription]
     let lastFiles: [ShardFiles]
+    package var index: RecordedIndex?
+    package var lastIndexFiles: [ShardFiles] = []
 
     package init(_ id: UploadID, root: CID, shards: [ShardDescription], lastFiles: [ShardFiles]) {
         self.id = id
@@ -66,6 +68,7 @@ extension PinsetState {
         }
         for layer in layers.sorted(by: { $0.id < $1.id }) { commit(layer) }
         settle(saved.claims + untagged)
+        for layer in layers { try installIndex(of: layer) }
         regroup()
         _ = effects.drain()
     }
@@ -105,6 +108,17 @@ extension PinsetState {
         guard manifests[layer.id]?.root == nil else { return }
         manifests[layer.id]?.indexRoot = layer.root
         _ = releaseManifest(layer.id)
+    }
+
+    /// A file whose location the record omits has no replica, until a disk reports it.
+    private mutating func installIndex(of layer: RecordedLayer) throws(Refusal) {
+        guard let index = layer.index, indexes[layer.id] == nil, hasCommittedLayer(layer.id) else {
+            return
+        }
+        let located = zip(layer.lastIndexFiles, index.files.suffix(layer.lastIndexFiles.count))
+        let unlocated = repeatElement(
+            FoundShard(), count: index.files.count - layer.lastIndexFiles.count)
+        try install(index, of: layer.id, found: unlocated + located.map { found($0, of: $1) })
     }
 
     private mutating func replaceRoot(with record: RootRecord) {

@@ -5,8 +5,14 @@ import ShardPlanner
 package struct IndexRecord: Equatable, Sendable {
     /// The upload whose shards are the index files.
     package var upload: UploadID
-    /// Opaque to the state.
+    /// No command depends on it.
     package var descriptor: [UInt8]
+
+    static let uncheckedDescriptor: [UInt8] = [1]
+
+    /// Whether a recovery has attached it without proof that it is this layer's. Reads verify every
+    /// block, so they may use it. Compaction and bases must derive the index from the shards.
+    package var isUnchecked: Bool { descriptor == Self.uncheckedDescriptor }
 }
 
 /// Dataset indexes (RFC 0018). An index is released with its layout and follows its policy.
@@ -31,7 +37,8 @@ extension PinsetState {
 
     package var unindexedLayoutCount: Int { unindexedLayouts.count }
 
-    /// Layouts of pinned roots whose index is missing or has no intact replica, ascending.
+    /// Layouts of pinned roots whose index is missing, has no intact replica or is unchecked,
+    /// ascending. An unchecked index stays while it describes a shard that cannot be read.
     package func layoutsNeedingIndex(
         after: UploadID? = nil, lost: Set<PeerID> = [], limit: Int
     ) -> [RootLayout] {
@@ -39,7 +46,10 @@ extension PinsetState {
             $0.placement.kind == .index && !sample(of: $0).hasGoodCopy(outside: lost)
         }
         let broken = layouts(indexedIn: unreadable).filter { id in after.map { $0 < id } ?? true }
-        let missing = unindexedLayouts.elements(after: after).prefix(limit)
+        let missing = unindexedLayouts.elements(after: after).lazy.filter {
+            indexes[$0] == nil
+                || samples(ofUpload: $0).allSatisfy { strength(of: $0.shard, offline: lost) > 0 }
+        }.prefix(limit)
         return Array(pinnedLayouts(broken.union(missing)).prefix(limit))
     }
 
@@ -66,11 +76,18 @@ extension PinsetState {
         }
         _ = try completeContent(index.upload, shardCount: shardCount)
         truncate(index.upload, to: shardCount)
+        replaceIndex(of: layout, with: index, data.combinedPolicy.forIndex)
+        return .done
+    }
+
+    /// Ends the upload of the new index.
+    mutating func replaceIndex(
+        of layout: UploadID, with index: IndexRecord, _ policy: AllocationPolicy
+    ) {
         discardIndex(of: layout)
-        assign(index.upload, to: .layout(layout), data.combinedPolicy.forIndex)
+        assign(index.upload, to: .layout(layout), policy)
         setIndex(index, of: layout)
         end(index.upload, .completed(at: logTime))
-        return .done
     }
 
     mutating func discardIndex(of layout: UploadID) {
@@ -81,7 +98,7 @@ extension PinsetState {
 
     mutating func updateIndexNeed(of id: UploadID, root: CID?) {
         unindexedLayouts.remove(id)
-        guard indexes[id] == nil, let manifest = manifests[id] else { return }
+        guard indexes[id]?.isUnchecked ?? true, let manifest = manifests[id] else { return }
         // Another root's policy may have encoded the only shard of a small replicated root.
         let isCoded = shard(ofUpload: id, number: 0)?.codings.isEmpty == false
         // The small writes of a draft are merged soon, and are scanned until then.

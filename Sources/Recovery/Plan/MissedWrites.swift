@@ -95,5 +95,6 @@ extension RecordedLayer {
         self.init(
             file.upload, root: file.commit.root, shards: file.shards.map(\.description),
             lastFiles: file.lastFiles)
+        (index, lastIndexFiles) = (file.index, file.lastIndexFiles)
     }
 }

@@ -56,6 +56,11 @@ package struct StateRebuild {
             rebuildingAfter: records.map(\.file.sequence).max() ?? .beforeFirst,
             version: Self.version(for: recovery, evidence, copies, hasDisks: !own.isOnlyHolder),
             lastGeneration: generations.max() ?? 0, backup: backup)
+        let (cluster, seen) = (copies?.clusters.last, Set(inventory.holders))
+        let isUnseen = { (holder: ClusterFact.Holder) in
+            !own.isOnlyHolder && !seen.contains(holder.id)
+        }
+        unseen = (cluster?.value.holders ?? []).filter(isUnseen)
         if let backup, builder.matches(backup, recovery) {
             // Nothing on disk has changed, so the open uploads in the backup can resume too.
             builder.state = backup
@@ -63,9 +68,12 @@ package struct StateRebuild {
             try builder.addHolders()
             try builder.build(recovery)
             try builder.finish(former: copies?.clusters.flatMap(\.value.holders) ?? [], at: now)
+            try IndexRecovery(
+                records: records.map(\.file) + recovery.files.values,
+                parts: surveys.flatMap(\.indexParts)
+            ).attach(in: &builder.state, from: inventory, expectsLateDisks: !unseen.isEmpty)
         }
         var state = builder.state
-        let cluster = copies?.clusters.last
         if let cluster { state.resumeModesAndDrains(of: cluster.value) }
         // Without facts, nothing tells which of its tokens were revoked later.
         if let previous, let copies {
@@ -79,11 +87,6 @@ package struct StateRebuild {
         } else if let copies, cluster != nil {
             state.resumeQuotas(of: copies.quotas)
         }
-        let seen = Set(inventory.holders)
-        let isUnseen = { (holder: ClusterFact.Holder) in
-            !own.isOnlyHolder && !seen.contains(holder.id)
-        }
-        unseen = (cluster?.value.holders ?? []).filter(isUnseen)
         if beginsEpoch {
             state.beginEpoch(
                 evidence.nextEpoch,

@@ -1,3 +1,4 @@
+import DatasetIndex
 import Multiformats
 import Pinset
 import PosixIO
@@ -6,7 +7,7 @@ import ShardStorage
 /// The file that carries a survey to another server: a signature, parts that each have a kind and a
 /// length of four bytes, and the SHA-256 of all that.
 extension ServerSurvey {
-    private enum Part: UInt8 { case cluster, command, record, facts }
+    private enum Part: UInt8 { case cluster, command, record, facts, indexPart }
 
     private static let signature = Array("ingestd-survey-1".utf8)
     private static let digestByteCount = 32
@@ -32,6 +33,7 @@ extension ServerSurvey {
         }
         for record in newest.values { append(.record, record.encoded) }
         inParts(facts.all) { append(.facts, Fact.encoded($0)) }
+        for part in indexParts { append(.indexPart, part.encoded) }
         bytes += try Self.digest(of: bytes[...])
         return bytes
     }
@@ -58,6 +60,7 @@ extension ServerSurvey {
                 }
             case .record: add(try RootRecordFile(decoding: content))
             case .facts: facts.merge(try Fact.list(decoding: content))
+            case .indexPart: indexParts.append(try IndexPart(decoding: content))
             case nil: throw InvalidSurvey(path: path)
             }
         }

@@ -1,4 +1,5 @@
 import ClusterCore
+import DatasetIndex
 import Multiformats
 import Pinset
 import PosixIO
@@ -38,14 +39,13 @@ extension ServerSurvey {
         for record in try roots.loadAll(besides: claimed) { addOwn(record) }
     }
 
-    /// Moves away the files of a daemon without disks that a rebuilt state does not use, except for
-    /// indexes, which the daemon deletes and rebuilds.
+    /// Moves away the files of a daemon without disks that a rebuilt state does not use.
     func setAsideFiles(
         unusedBy state: PinsetState, in makeFolder: () throws -> String, report: (String) -> Void
     ) throws {
         guard let (files, fragments) = selection else { return }
-        let unlisted = files.files.filter { state.shard($0.key) == nil }.values.joined().map(\.path)
-        let unused = Set(unlisted).subtracting(IndexFiles.find(among: unlisted))
+        let unused = Set(
+            files.files.filter { state.shard($0.key) == nil }.values.joined().map(\.path))
         let moved = unused.union(files.duplicates)
         if moved.isEmpty { return }
         let folder = try makeFolder()
@@ -88,6 +88,9 @@ private final class SurveyReader: Sendable {
         try directory.addAll(in: path + "/unknown/shards")
         if isOnlyHolder {
             for folder in collected { try directory.addAll(in: folder + "/shards") }
+            for (cid, copies) in directory.files where !shards.contains(cid) {
+                for file in copies { addIfIndex(file) }
+            }
             try select(in: &directory, at: path, backup: backup)
         } else {
             try chooseAmongDuplicates(in: &directory)
@@ -99,8 +102,10 @@ private final class SurveyReader: Sendable {
         var (files, reportedAt) = ([FoundFile](), ContinuousClock.now)
         for (cid, copies) in directory.files {
             guard let file = copies.first else { continue }
-            files.append(
-                FoundFile(file.copy, path: isOnlyHolder || shards.contains(cid) ? nil : file.path))
+            let isKnown = isOnlyHolder || shards.contains(cid)
+            let found = FoundFile(file.copy, path: isKnown ? nil : file.path)
+            if !isKnown, found.position == nil { addIfIndex(file) }
+            files.append(found)
             guard .now - reportedAt >= Self.progressInterval else { continue }
             report("reading \(path): \(files.count) of \(directory.files.count) files")
             reportedAt = .now
@@ -111,7 +116,12 @@ private final class SurveyReader: Sendable {
         }
     }
 
-    /// - Returns: The number of records, and the shards that they list.
+    private func addIfIndex(_ file: ShardDirectory.File) {
+        guard let part = IndexFile.part(file.copy.shard, at: file.path) else { return }
+        survey.withLock { $0.indexParts.append(part) }
+    }
+
+    /// - Returns: The number of records, and the shards and index files that they list.
     private func readRecords(in path: String) throws -> (count: Int, shards: Set<CID>) {
         let facts = try FactFolder(in: path).loadAll(usesFacts ? Fact.Kind.allCases : []) {
             report("warning: skipping \($0), which is corrupt")
@@ -128,7 +138,7 @@ private final class SurveyReader: Sendable {
                 guard facts.isEmpty || !record.predatesClaims || isOnlyHolder && folder == path
                 else { return }
                 count += 1
-                shards.formUnion(record.shards.lazy.map(\.description.cid))
+                shards.formUnion(record.listedFiles.lazy.map(\.cid))
                 survey.withLock { $0.add(record) }
             }
         }
@@ -141,7 +151,9 @@ private final class SurveyReader: Sendable {
     {
         let shards =
             (backup?.shards(limit: .max).map(\.description) ?? [])
-            + survey.withLock { $0.newest.values.flatMap(\.shards) }.map(\.description)
+            + survey.withLock {
+                $0.indexParts.map(ShardDescription.init) + $0.newest.values.flatMap(\.listedFiles)
+            }
         let selection = try ShardSelection(
             Dictionary(shards.map { ($0.cid, $0) }) { $1 }, in: &directory,
             workspace: path + "/reassembly")
@@ -165,7 +177,7 @@ private final class SurveyReader: Sendable {
         let wanted = Set(groups.keys).union(positions.values.map(\.shard))
         var shards: [CID: ShardDescription] = [:]
         for record in survey.withLock({ $0.newest.values }) {
-            for shard in record.shards.map(\.description) where wanted.contains(shard.cid) {
+            for shard in record.listedFiles where wanted.contains(shard.cid) {
                 shards[shard.cid] = shard
             }
         }

@@ -1,3 +1,4 @@
+import DatasetIndex
 import ErasureCoding
 import Multiformats
 import Pinset
@@ -19,6 +20,8 @@ package struct ServerSurvey: Sendable {
     package var membership: [Command]
     package var files: [PeerID: [FoundFile]] = [:]
     package var facts = FactTable()
+    /// The index files that no record on their holder lists, once for each replica.
+    var indexParts: [IndexPart] = []
     /// The newest copy from each epoch, because a later epoch may have missed its changes.
     private(set) var newest: [RecordKey: RootRecordFile] = [:]
 

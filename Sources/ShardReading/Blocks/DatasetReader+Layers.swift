@@ -42,7 +42,7 @@ extension DatasetReader {
     /// Prefers a copy in a usable shard. A layer without a stored index also lists the foreign
     /// blocks in the shards that it borrowed, so this is no basis for deduplication.
     package func locate(_ cids: [CID]) async throws -> [IndexedBlock?] {
-        try await openForWalk().locate(cids)
+        try await openForWalk(.checkedWalk).locate(cids)
     }
 
     /// The blocks that the read's index lists as leaves, which saves reading them.
@@ -56,23 +56,25 @@ extension DatasetReader {
     ///
     /// - Parameters:
     ///   - skipsUnlisted: Skips a block that no layer lists, instead of failing.
+    ///   - keepsLocations: The caller stores them, so they must not come from an unchecked index.
     ///   - entering: Returns `false` to skip a block and everything below it.
     ///   - visit: Receives the verified bytes of every block that is not a leaf.
     /// - Throws: `BlockReadError.notFound` for a block that no layer lists.
     package func walk(
-        _ root: CID, skipsUnlisted: Bool = false, entering: (CID) throws -> Bool = { _ in true },
+        _ root: CID, skipsUnlisted: Bool = false, keepsLocations: Bool = false,
+        entering: (CID) throws -> Bool = { _ in true },
         visit: (IndexedBlock, _ bytes: ByteBuffer?) async throws -> Void
     ) async throws {
-        try await openForWalk().walk(
+        try await openForWalk(keepsLocations ? .checkedWalk : .walk).walk(
             root, shards: reader.shards, skipsUnlisted: skipsUnlisted, entering: entering,
             visit: visit)
     }
 
-    private func openForWalk() async throws -> IndexHandle {
+    private func openForWalk(_ use: IndexUse) async throws -> IndexHandle {
         try await reader.environment.driver.read { [reader, root, explicitLayers] state in
             let pin = state.root(root, seenBy: reader.restrictedToken)
             let layers = explicitLayers?(state) ?? pin.map { state.indexedLayers(of: $0.upload) }
-            return reader.indexes.openForWalk(root, layers: layers ?? [], in: state)
+            return reader.indexes.openForWalk(root, layers: layers ?? [], for: use, in: state)
         }
     }
 }

@@ -6,7 +6,7 @@ import PeerRuntime
 import Pinset
 import ShardPlanner
 
-/// Builds the indexes of layers that have none, or whose index has no intact replica left.
+/// Builds the indexes of layers whose index is missing, unchecked or without an intact replica.
 package struct IndexBackfill: BackgroundWorker {
     /// Stores an index and attaches it to a layer.
     package typealias Publish =
@@ -90,7 +90,7 @@ package struct IndexBackfill: BackgroundWorker {
         else { return }
         monitor.setProgress("indexing \(layer.root)")
         var derivation = IndexDerivation(layer, catalog: catalog)
-        derivation.budget = budget
+        (derivation.budget, derivation.usesUncheckedIndex) = (budget, false)
         let index = try await derivation.complete()
         // The upload may have reused a dead block that only the previous index lists.
         let mustWait = try await environment.driver.read { state in

@@ -40,12 +40,12 @@ package final class IndexCatalog: Sendable {
     // MARK: Whole indexes
 
     /// The whole index of a flat layout or a layer in a scratch file, derived from the shards if
-    /// necessary.
+    /// the stored one is missing, unreadable or unchecked.
     package func load(root: CID, layout: UploadID) async throws -> IndexReader {
         let stored = try await environment.driver.read { [peer = environment.peer] in
             StoredIndex(root: root, layout: layout, in: $0, localPeer: peer)
         }
-        if let stored {
+        if let stored, !stored.isUnchecked {
             do {
                 return try await stored.download(from: shards)
             } catch {
@@ -60,7 +60,7 @@ package final class IndexCatalog: Sendable {
     package func load(reachableFrom root: CID, layers: [IndexedLayer]) async throws -> IndexReader {
         try await reachable.index(of: .init(root: root, layers: layers.map(\.id))) { [self] in
             let index = try await environment.driver.read {
-                self.openForWalk(root, layers: layers, in: $0)
+                self.openForWalk(root, layers: layers, for: .checkedWalk, in: $0)
             }
             let selection = BlockSelection(scratch: environment.storage.scratch)
             try await index.walk(root, shards: shards) { try selection.add($0, bytes: $1) }
@@ -95,8 +95,10 @@ package final class IndexCatalog: Sendable {
     }
 
     /// Prefers the copies in usable shards.
-    func openForWalk(_ root: CID, layers: [IndexedLayer], in state: PinsetState) -> IndexHandle {
-        let index = open(root, layers: layers, for: .walk, in: state)
+    func openForWalk(
+        _ root: CID, layers: [IndexedLayer], for use: IndexUse = .walk, in state: PinsetState
+    ) -> IndexHandle {
+        let index = open(root, layers: layers, for: use, in: state)
         for layer in layers { index.avoid(state.unusableShards(ofLayout: layer.id)) }
         return index
     }

@@ -28,6 +28,8 @@ struct IndexDerivation: Sendable {
     private let scratch: any ScratchSpace
     /// Limits the rate of a background job.
     var budget: RepairBudget?
+    /// Whether an unchecked index supplies the entries of the shards that cannot be read.
+    var usesUncheckedIndex = true
 
     init(_ layer: IndexedLayer, catalog: IndexCatalog, isInMemory: Bool = false) {
         (root, layout) = (layer.root, layer.id)
@@ -65,6 +67,8 @@ struct IndexDerivation: Sendable {
         guard !cids.isEmpty || root.isIdentity else { throw BlockReadError.notFound(root) }
         let builder = IndexBuilder(scratch: scratch)
         var gap: (any Error)?
+        var unreadable: [CID: Int] = [:]
+        let unchecked = try await uncheckedIndex()
         for (number, shard) in cids.enumerated() {
             try Task.checkCancellation()
             do {
@@ -72,14 +76,50 @@ struct IndexDerivation: Sendable {
                     try await add($0, shard: number, to: builder)
                 }
                 try await budget?.spend(byteCount)
-            } catch let error
-                where skipsUnreadable && (error is BlockUnavailable || error is BlockDamaged)
-            {
+            } catch let error where error is BlockUnavailable || error is BlockDamaged {
+                guard skipsUnreadable || unchecked != nil else { throw error }
                 gap = gap ?? error
+                unreadable[shard] = number
+            }
+        }
+        if let gap, let unchecked {
+            do {
+                try await add(unreadable, from: unchecked, to: builder)
+            } catch {
+                try await catalog.report(error, of: unchecked)
+                guard skipsUnreadable else { throw gap }
             }
         }
         let reader = try await storage.workers.run { try builder.finish(root: root, shards: cids) }
         return DerivedIndex(reader: reader, gap: gap)
+    }
+
+    private func uncheckedIndex() async throws -> StoredIndex? {
+        guard usesUncheckedIndex else { return nil }
+        let stored = try await shards.environment.driver.read { [peer = shards.environment.peer] in
+            StoredIndex(root: root, layout: layout, in: $0, localPeer: peer)
+        }
+        return stored?.isUnchecked == true ? stored : nil
+    }
+
+    /// - Parameter numbers: The position in the new index of each shard whose entries are copied.
+    private func add(_ numbers: [CID: Int], from stored: StoredIndex, to builder: IndexBuilder)
+        async throws
+    {
+        let index = try await stored.download(from: shards)
+        try await storage.workers.run {
+            let table = try index.shards().map { numbers[$0] }
+            try index.forEachEntry { entry in
+                guard let number = table[entry.extent.shard] else { return }
+                var extent = entry.extent
+                extent.shard = number
+                try (index.node(of: entry) ?? []).withUnsafeBytes {
+                    try builder.add(
+                        key: entry.key, codec: entry.codec, at: extent,
+                        node: entry.hasNode ? $0 : nil)
+                }
+            }
+        }
     }
 
     private func add(_ blocks: [ScannedBlock], shard: Int, to builder: IndexBuilder) async throws {

@@ -23,17 +23,23 @@ struct IndexUse: Sendable {
     var downloads = false
     /// Whether each page is proved to belong to its file.
     var provesPages = false
+    /// Whether an unchecked stored index counts as missing, because a wrong entry would lose data.
+    var needsCheckedIndex = false
 
     static let read = IndexUse(derivation: .allLayers)
     static let walk = IndexUse(derivation: .allLayers, downloads: true)
+    static let checkedWalk = IndexUse(
+        derivation: .allLayers, downloads: true, needsCheckedIndex: true)
     /// A block counts only if the layer's stored index lists it or will list it, because compaction
     /// keeps no other. A later index of a shared layer has every block that its stacks reach, so the
     /// derived one need not be exact, which would walk versions that may be damaged.
     static let completeness = IndexUse(
-        derivation: .unindexedLayers, downloads: true, provesPages: true)
+        derivation: .unindexedLayers, downloads: true, provesPages: true,
+        needsCheckedIndex: true)
     /// An upload does not store the blocks that it finds, so a wrong entry would lose data.
     static let reuse = IndexUse(
-        derivation: .allLayers, isExact: true, downloads: true, provesPages: true)
+        derivation: .allLayers, isExact: true, downloads: true, provesPages: true,
+        needsCheckedIndex: true)
 }
 
 /// The index of one layer, wherever its bytes are.
@@ -77,9 +83,10 @@ final class LayerIndex: Sendable {
         payloadByteCount = summary?.payloadByteCount ?? 0
         isSmall =
             blockCount <= Self.smallBlockCount && summary?.shardCount ?? 0 <= Self.smallShardCount
-        stored = StoredIndex(
+        let index = StoredIndex(
             root: layer.root, layout: layer.id, in: pinset, localPeer: catalog.environment.peer,
             provesPages: use.provesPages)
+        stored = use.needsCheckedIndex && index?.isUnchecked == true ? nil : index
         state = Mutex(State())
     }
 

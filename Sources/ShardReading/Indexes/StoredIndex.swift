@@ -23,6 +23,8 @@ struct StoredIndex: Sendable {
     let byteCount: Int
     /// Whether this peer has every file.
     let isLocal: Bool
+    /// See `IndexRecord.isUnchecked`.
+    let isUnchecked: Bool
     private let files: [CID]
     private let fileByteCounts: [Int]
     private let lists: PageLists?
@@ -36,6 +38,7 @@ struct StoredIndex: Sendable {
         let records = state.shards(ofUpload: record.upload)
         self.root = root
         upload = record.upload
+        isUnchecked = record.isUnchecked
         files = records.map(\.description.cid)
         fileByteCounts = records.map(\.description.fileByteCount)
         lists = provesPages ? PageLists() : nil

@@ -76,6 +76,19 @@ package struct RootRecordFile: Equatable, Sendable {
         }
     }
 
+    /// What a record that lists shards takes from the state after the last of them.
+    package struct Placement: Sendable {
+        fileprivate let lastFiles: [ShardFiles]
+        fileprivate let index: RecordedIndex?
+        fileprivate let lastIndexFiles: [ShardFiles]
+
+        package init(of id: UploadID, in state: PinsetState) {
+            lastFiles = state.lastShardFiles(of: id)
+            index = state.recordedIndex(of: id)
+            lastIndexFiles = state.lastIndexFiles(of: id)
+        }
+    }
+
     package var upload: UploadID
     package var options: UploadOptions
     /// What makes the root visible.
@@ -91,6 +104,10 @@ package struct RootRecordFile: Equatable, Sendable {
     package var claim: SequencedClaims?
     /// For the last of `shards`, in a sequenced record from cluster version 4 on.
     package var lastFiles: [ShardFiles] = []
+    /// The index of `shards`. Releases up to 0.5.0 neither write nor read it.
+    package var index: RecordedIndex?
+    /// For the last files of `index`.
+    package var lastIndexFiles: [ShardFiles] = []
 
     package init(
         upload: UploadID, options: UploadOptions, commit: UploadCommit,
@@ -108,7 +125,7 @@ package struct RootRecordFile: Equatable, Sendable {
         guard let content = Content(id, in: state) else { return nil }
         let shards = content.listsShards(of: id) ? state.shards(ofUpload: id) : []
         try self.init(id, content, shards: shards.map { Shard($0, on: peer) }, on: peer)
-        if !shards.isEmpty { lastFiles = state.lastShardFiles(of: id) }
+        if !shards.isEmpty { add(Placement(of: id, in: state)) }
     }
 
     /// A sequenced record. This hashes the list of shards.
@@ -138,6 +155,14 @@ package struct RootRecordFile: Equatable, Sendable {
         case .claim(let claim): self.claim = claim
         }
     }
+
+    package mutating func add(_ placement: Placement) {
+        lastFiles = placement.lastFiles
+        (index, lastIndexFiles) = (placement.index, placement.lastIndexFiles)
+    }
+
+    /// The shards and the files of their index.
+    package var listedFiles: [ShardDescription] { shards.map(\.description) + (index?.files ?? []) }
 
     /// The position in the log that the record describes.
     package var sequence: LogIndex {
@@ -180,6 +205,14 @@ package struct RootRecordFile: Equatable, Sendable {
         if let claim { entries.append(CBOR.Entry("claim", .bytes(claim.encoded))) }
         if !lastFiles.isEmpty {
             entries.append(CBOR.Entry("files", .bytes(ShardFiles.encoded(lastFiles))))
+        }
+        if let index {
+            let fields = [
+                CBOR.Entry("files", .bytes(ShardFiles.encoded(lastIndexFiles))),
+                CBOR.Entry("shards", .array(index.files.map { Shard($0, generation: 0).encoded })),
+                CBOR.Entry("unchecked", .unsigned(index.isUnchecked ? 1 : 0)),
+            ]
+            entries.append(CBOR.Entry("index", .map(fields)))
         }
         let record = CBOR.map(entries).encoded
         let cid: CID
@@ -240,6 +273,16 @@ package struct RootRecordFile: Equatable, Sendable {
         if let bytes = record["files"]?.bytesValue {
             lastFiles = try ShardFiles.list(decoding: bytes)
             guard lastFiles.count <= shards.count else { throw RootRecordError.incomplete }
+        }
+        if let fields = record["index"] {
+            guard let files = fields["shards"]?.arrayValue, !files.isEmpty,
+                let locations = fields["files"]?.bytesValue
+            else { throw RootRecordError.incomplete }
+            index = RecordedIndex(
+                files: try files.map { try Shard($0).description },
+                isUnchecked: fields["unchecked"]?.unsignedValue != 0)
+            lastIndexFiles = try ShardFiles.list(decoding: locations)
+            guard lastIndexFiles.count <= files.count else { throw RootRecordError.incomplete }
         }
         let nodes = try ListNode.blocks(for: self.shards.map(\.description.cid))
         guard nodes == blocks, nodes.last?.cid == clusterDAG else {

@@ -313,11 +313,11 @@ def a_lost_state_is_made_again_from_shards_and_records(bench):
         # And without what is known of a root: its shards must not go.
         daemon.stop()
         next((daemon.directory / 'roots').iterdir()).unlink()
-        shards = {path.name for path in daemon.shard_paths}
+        shards = {path.name for path in daemon.shard_paths + daemon.index_paths}
         expect('no recorded pin' in rebuild(0), 'nobody is told of shards without a root')
         daemon.start()
         aside = {path.name for path in daemon.directory.glob('former-state-*/*.car')}
-        left = {path.name for path in daemon.shard_paths}
+        left = {path.name for path in daemon.shard_paths + daemon.index_paths}
         expect(aside and aside | left == shards, '%s are set aside and %s left of %s', aside, left, shards)
 
 
