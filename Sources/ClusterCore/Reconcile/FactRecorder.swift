@@ -54,6 +54,26 @@ package final class FactRecorder: BackgroundWorker {
         }
     }
 
+    /// Call it before a holder deletes the files of a dropped shard. A recovery that finds them
+    /// missing then also finds why, although the holder may still have the records that name them.
+    func recordEnds(on holder: LocalStorage) async throws {
+        let target = targets.withLock { targets in
+            let target = targets[ObjectIdentifier(holder.store)] ?? Target(holder)
+            targets[ObjectIdentifier(holder.store)] = target
+            return target
+        }
+        let isDue = try await driver.read { state in
+            state.clusterVersion >= 4
+                && target.position.withLock { $0 }.map(state.hasEnds(after:)) ?? true
+        }
+        guard isDue else { return }
+        do {
+            try await update(target)
+        } catch let error as IOError where error.isNoSpace {
+            // The deletion frees the space, and the next pass reports a lasting failure.
+        }
+    }
+
     /// Makes the next pass compare all facts with every folder, which replaces corrupt pages.
     func scrub() {
         for target in targets.withLock({ $0.values }) {

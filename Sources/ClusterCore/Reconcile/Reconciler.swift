@@ -381,6 +381,7 @@ package final class Reconciler: BackgroundWorker {
     /// - Returns: `false` if the drop has to wait.
     private func begin(_ drop: DroppedShard, with permit: DeletionPermit) async throws -> Bool {
         if try await recorder.holds(drop) { return false }
+        try await facts.recordEnds(on: storage)
         return try await storage.workers.run {
             try self.storage.store.remove(permit) {
                 self.unconfirmedDrops.withLock { _ = $0.insert(drop) }

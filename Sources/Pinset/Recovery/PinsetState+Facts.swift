@@ -26,6 +26,17 @@ extension PinsetState {
         return Set(recentFacts.changes[first...].map(\.id)).sorted().map(catalogFact)
     }
 
+    /// Whether a claim, a dataset or a draft write may have ended after a position. Only a fact
+    /// tells a recovery that its records are obsolete.
+    package func hasEnds(after index: LogIndex) -> Bool {
+        guard index >= max(recentFacts.start, catalog.loadedIndex) else { return true }
+        let first = recentFacts.changes.partitionPoint { $0.index <= index }
+        return recentFacts.changes[first...].contains {
+            let id = DatasetID(rawValue: $0.id)
+            return dataset(id) == nil || draftEnds[id] ?? .beforeFirst > index
+        }
+    }
+
     /// The facts about the lowest IDs above `id`.
     package func catalogFacts(above id: Int, limit: Int) -> [Fact] {
         let ids = sequence(first: id) { recoveries.firstDecided(from: $0 + 1) }.dropFirst()

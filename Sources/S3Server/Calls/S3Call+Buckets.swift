@@ -83,6 +83,8 @@ extension S3Call {
             try await store.maker.checkRoom()
             try await store.driver.perform(
                 .catalog(.createDataset(name: name, owner: token?.owner)))
+            // An empty dataset has no root record.
+            await store.maker.peer.facts.record()
         }
         if !tags.tags.isEmpty || existing == nil {
             // A dataset that has only removed versions keeps its policy.
@@ -136,6 +138,7 @@ extension S3Call {
             guard case .catalog(.hasDraft) = refused.refusal else { throw refused }
             throw notEmpty
         }
+        await store.maker.peer.facts.record()
         return Response(status: .noContent)
     }
 
