@@ -39,6 +39,32 @@ package struct RecoveringServer {
         }
     }
 
+    /// If so, the policies of its datasets stay, however few disks are mounted now.
+    private var hasOrHadDisks: Bool {
+        get throws {
+            try !disks.isEmpty || !diskPaths.isEmpty || !storesShards
+                || RootRecords.hasMirrors(dataDirectory: directory)
+        }
+    }
+
+    /// The survey for a recovery on another server, with the tokens of this one's state.
+    package func surveyForOtherServer(report: @escaping @Sendable (String) -> Void) async throws
+        -> ServerSurvey
+    {
+        var result = try await survey(report: report)
+        let files = StateFiles(in: directory)
+        do {
+            result.tokens = try files.load(through: files).map {
+                PinsetState(
+                    rebuildingAfter: $0.appliedIndex, version: $0.clusterVersion, lastGeneration: 0,
+                    backup: $0)
+            }
+        } catch {
+            report("warning: the survey has no tokens, because the state cannot be read: \(error)")
+        }
+        return result
+    }
+
     /// Reads the data directory and the locked disks.
     ///
     /// - Parameter backup: Names further shards that a daemon without disks may need.
@@ -52,7 +78,7 @@ package struct RecoveringServer {
             try DiskJournal.replay(in: path)
         }
         var membership = [Command.joinPeer(join)]
-        if cluster != nil || !disks.isEmpty {
+        if try cluster != nil || hasOrHadDisks {
             let hasFiles = try !FileSystem.loadNames(ifPresent: directory + "/shards").isEmpty
             membership.append(
                 .disk(

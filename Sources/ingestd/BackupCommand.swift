@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterCore
 import EtcdSupervisor
 import Foundation
 import Multiformats
@@ -46,7 +47,8 @@ struct RestoreCommand: AsyncParsableCommand {
         commandName: "restore",
         abstract: "Restore the files that a data directory is missing from a backup.",
         discussion: """
-            Stop the daemon first. Existing files are never overwritten. A cluster peer gets its \
+            Stop the daemon first. Existing files are never overwritten. The default redundancy is \
+            the one that the disks have recorded, if that differs from the backup's. A cluster peer gets its \
             state from the other peers when it starts. If no peer has a state, continue with \
             `ingestd recover --from-disks`.
 
@@ -105,7 +107,10 @@ struct RestoreCommand: AsyncParsableCommand {
                     + "deleted since, delete them from \(directory)/\(name) before you start the daemon"
             )
         }
+        // The identity is restored last, so an interrupted restore repeats this.
+        let isNew = try FileSystem.loadStatus("\(directory)/\(PeerIdentity.fileName)") == nil
         for name in Backup.files.dropFirst() { try restore(name) }
+        if isNew { try await updateSettingsFromDisks() }
         if var file = try ClusterFile.load(from: directory) {
             // It began the cluster, or joined it, before; the backup may be from before that.
             file.hasMember = true
@@ -148,6 +153,17 @@ struct RestoreCommand: AsyncParsableCommand {
         // Behind the state: a directory with an identity is complete.
         try restore(PeerIdentity.fileName)
         print("start: ingestd --data \(directory)")
+    }
+
+    /// The disks know the settings that were changed after the backup.
+    private func updateSettingsFromDisks() async throws {
+        let values = try await settings.values()
+        let paths =
+            try settings.configuration(values).disks.paths
+            + disks.paths.map(DiskAddition.absolutePath)
+        guard let former = try ServerSettings.load(from: paths) else { return }
+        try former.restoreRedundancy(in: values)
+        former.printMissing(from: try await settings.values())
     }
 
     /// The peer that the data directory or the named disks belong to, if they tell.

@@ -127,7 +127,8 @@ struct RecoverCommand: AsyncParsableCommand {
         if let survey {
             try await disks.withServer(configuration, values, peer: identity.peer) {
                 try FileSystem.saveFile(
-                    survey, await $0.survey { print($0) }.encoded(), permissions: 0o600)
+                    survey, await $0.surveyForOtherServer { print($0) }.encoded(),
+                    permissions: 0o600)
             }
             print(
                 "saved in \(survey); on the first server, pass it to: ingestd recover --from-disks --with"

@@ -167,12 +167,17 @@ struct HealthModel {
     }
 
     private var replicaNotes: [String] {
-        let count = observed.roots.singleReplicaCount
-        guard count > 0, observed.holders.count > 1 else { return [] }
+        guard observed.holders.count > 1 else { return [] }
+        let (roots, datasets) = (
+            observed.roots.singleReplicaCount, observed.roots.singleReplicaDatasetCount
+        )
         return [
-            "\(count.counting("root")) with one replica would not survive a disk failure; add a "
-                + "replica with `ingest-cli pin update ROOT --rmin 2 --rmax 2`"
-        ]
+            (roots, "root", "pin update ROOT"),
+            (datasets, "uncommitted dataset", "dataset set NAME"),
+        ].filter { $0.0 > 0 }.map { count, kind, command in
+            "\(count.counting(kind)) with one replica would not survive a disk failure; add a "
+                + "replica with `ingest-cli \(command) --rmin 2 --rmax 2`"
+        }
     }
 
     // MARK: Peers

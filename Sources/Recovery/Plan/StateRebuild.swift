@@ -18,7 +18,8 @@ package struct StateRebuild {
 
     /// - Parameters:
     ///   - surveys: That of the recovering server first.
-    ///   - previous: The state that is being replaced, if its tokens are to stay valid.
+    ///   - previous: The state that is being replaced, if its tokens are to stay valid. Those in
+    ///     the surveys always do.
     ///   - beginsEpoch: False only for a daemon that is held below cluster version 4.
     /// - Throws: `RebuildError` if the state refuses a record.
     package init(
@@ -75,10 +76,13 @@ package struct StateRebuild {
         }
         var state = builder.state
         if let cluster { state.resumeModesAndDrains(of: cluster.value) }
-        // Without facts, nothing tells which of its tokens were revoked later.
-        if let previous, let copies {
-            if previous.appliedIndex > backup?.appliedIndex ?? .beforeFirst {
-                state.keepTokens(of: previous)
+        let readable = ([previous] + surveys.map(\.tokens)).compactMap(\.self).sorted {
+            $0.appliedIndex < $1.appliedIndex
+        }
+        // Without facts, nothing tells which of their tokens were revoked later.
+        if let previous = readable.last, let copies {
+            for other in readable where other.appliedIndex > backup?.appliedIndex ?? .beforeFirst {
+                state.keepTokens(of: other)
             }
             let limited = ClusterFact(previous).limited
             let isNewer = previous.appliedIndex > cluster?.position ?? .beforeFirst

@@ -7,7 +7,7 @@ import ShardStorage
 /// The file that carries a survey to another server: a signature, parts that each have a kind and a
 /// length of four bytes, and the SHA-256 of all that.
 extension ServerSurvey {
-    private enum Part: UInt8 { case cluster, command, record, facts, indexPart }
+    private enum Part: UInt8 { case cluster, command, record, facts, indexPart, tokenRow }
 
     private static let signature = Array("ingestd-survey-1".utf8)
     private static let digestByteCount = 32
@@ -34,6 +34,11 @@ extension ServerSurvey {
         for record in newest.values { append(.record, record.encoded) }
         inParts(facts.all) { append(.facts, Fact.encoded($0)) }
         for part in indexParts { append(.indexPart, part.encoded) }
+        tokens?.forEachRow { row in
+            append(
+                .tokenRow,
+                [row.table.rawValue] + CBOR.array([.bytes(row.key), .bytes(row.value)]).encoded)
+        }
         bytes += try Self.digest(of: bytes[...])
         return bytes
     }
@@ -47,6 +52,7 @@ extension ServerSurvey {
         else { throw InvalidSurvey(path: path) }
         rest = rest.dropFirst(Self.signature.count)
         self.init(cluster: "", membership: [])
+        var rows: [StateRow] = []
         while let kind = rest.first {
             let count = rest.dropFirst().prefix(4).reduce(0) { $0 << 8 | Int($1) }
             let content = Array(rest.dropFirst(5).prefix(count))
@@ -61,9 +67,16 @@ extension ServerSurvey {
             case .record: add(try RootRecordFile(decoding: content))
             case .facts: facts.merge(try Fact.list(decoding: content))
             case .indexPart: indexParts.append(try IndexPart(decoding: content))
+            case .tokenRow:
+                let pair = try CBOR(decoding: Array(content.dropFirst())).arrayValue ?? []
+                guard let table = content.first.flatMap(StateTable.init), pair.count == 2,
+                    let key = pair[0].bytesValue, let value = pair[1].bytesValue
+                else { throw InvalidSurvey(path: path) }
+                rows.append(StateRow(table: table, key: key, value: value))
             case nil: throw InvalidSurvey(path: path)
             }
         }
+        if !rows.isEmpty { tokens = try PinsetState(rows: rows) }
     }
 
     private static func digest(of bytes: ArraySlice<UInt8>) throws -> [UInt8] {

@@ -22,6 +22,8 @@ package struct ServerSurvey: Sendable {
     package var facts = FactTable()
     /// The index files that no record on their holder lists, once for each replica.
     var indexParts: [IndexPart] = []
+    /// The server's state, reduced to its position, tokens and owners.
+    var tokens: PinsetState?
     /// The newest copy from each epoch, because a later epoch may have missed its changes.
     private(set) var newest: [RecordKey: RootRecordFile] = [:]
 

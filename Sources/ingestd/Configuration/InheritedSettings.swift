@@ -14,6 +14,21 @@ extension ServerSettings {
             changed: changed.map(\.name))
     }
 
+    /// Gives a configuration from a backup the default redundancy that the server had last.
+    func restoreRedundancy(in values: SettingValues) throws {
+        let current = ServerSettings(values).inherited
+        guard !inherited.isEmpty, inherited != current else { return }
+        let text = inherited.sorted(by: <).map { "\($0): \($1)" }.joined(separator: ", ")
+        guard let file = values.file(deciding: .erasure), values.file(deciding: .copies) != nil
+        else {
+            return print("warning: flags or variables override what this server had last: \(text)")
+        }
+        let obsolete = Self.inheritable.filter { current[$0.name] != nil }
+        let reset = Dictionary(uniqueKeysWithValues: obsolete.map { ($0.name, $0.defaultValue) })
+        try ConfigurationEdit(reset.merging(inherited) { $1 }, in: file).save()
+        print("set \(text) in \(file): the disks have this newer default than the backup")
+    }
+
     /// Names the settings that the previous data directory had and these values lack.
     func printMissing(from values: SettingValues) {
         let missing = Setting.all.filter {
