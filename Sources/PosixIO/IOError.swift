@@ -56,9 +56,6 @@ package struct IOError: Error, Equatable, Sendable, CustomStringConvertible {
         return [EIO, EBADMSG, EUCLEAN, ENODATA, EILSEQ, EREMOTEIO].contains(code)
     }
 
-    /// The path may exist, but this process cannot follow it.
-    package var isInaccessible: Bool { [EACCES, EPERM, ELOOP].contains(code) }
-
     package var isReadOnly: Bool { code == EROFS }
 
     /// Whether the process lacks a resource, which says nothing about a disk or a file.

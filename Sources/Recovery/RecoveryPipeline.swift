@@ -27,6 +27,7 @@ package struct RecoveryPipeline {
         /// The last position that the previous log had.
         let applied: LogIndex
         var isChanged = true
+        var unseen: [ClusterFact.Holder] = []
         let lines: () throws -> [String]
     }
 
@@ -159,7 +160,9 @@ package struct RecoveryPipeline {
             beginsEpoch: server.maxVersion >= 4, at: now)
         try surveys[0].setAsideFiles(
             unusedBy: rebuild.state, in: files.makeFormerFolder, report: report)
-        return Plan(state: rebuild.state, applied: rebuild.state.appliedIndex) { [previous] in
+        return Plan(
+            state: rebuild.state, applied: rebuild.state.appliedIndex, unseen: rebuild.unseen
+        ) { [previous] in
             let report = RecoveryReport(
                 state: rebuild.state, facts: facts, previous: saved ?? previous,
                 isFromBackup: saved != nil,
@@ -251,7 +254,7 @@ package struct RecoveryPipeline {
                 report("warning: audit entries that only this file has are lost: \(failure)")
             }
         }
-        try beginRecovery(facts: facts)
+        try beginRecovery(facts: facts, unseen: plan.unseen)
         guard plan.isChanged else { return nil }
         let former = try files.commit()
         // All shards are read soon.
@@ -261,9 +264,9 @@ package struct RecoveryPipeline {
         return former
     }
 
-    private func beginRecovery(facts: FactTable) throws {
+    private func beginRecovery(facts: FactTable, unseen: [ClusterFact.Holder] = []) throws {
         let directory = server.directory
-        try PendingRecovery.begin(in: directory)
+        try PendingRecovery.begin(in: directory, unseen: unseen)
         try RevokedTokens.add(facts.all(.token), in: directory)
         try LocalClock.restoreReading(in: directory, from: facts)
         guard server.cluster != nil else { return }

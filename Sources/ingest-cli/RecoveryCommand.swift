@@ -39,6 +39,12 @@ struct RecoveryCommand: AsyncParsableCommand {
                 Console.shared.printError(
                     "warning: peer \(peer) is unreachable; if it returns, run this command again")
             }
+            for disk in result.unseen ?? [] {
+                Console.shared.printError(
+                    "warning: the recovery has not seen the disk \(disk); if it still exists, add "
+                        + "it with `ingestd disks add`, because it may have data that the state lacks"
+                )
+            }
             try service.report(
                 result,
                 as: result.finished.isEmpty

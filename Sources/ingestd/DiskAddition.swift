@@ -24,6 +24,7 @@ struct DiskAddition {
     private var report: String
     /// Keeps a daemon out of a directory that has data; `nil` for a new disk.
     private var lock: DirectoryLock?
+    private var relabelling: DiskRelabelling?
 
     var hasData: Bool { lock != nil }
 
@@ -36,7 +37,7 @@ struct DiskAddition {
             let path = try absolutePath(text)
             let others = owner.paths.filter { $0 != path } + additions.map(\.path)
             try checkPlace(of: path, besides: [owner.dataDirectory] + others)
-            let found = try DiskLabel.load(from: path)
+            let found = occasion == .addition ? nil : try DiskLabel.load(from: path)
             if occasion == .adoption, found == nil { throw RebuildDiskError.noLabel(path) }
             if occasion == .addition, try FileSystem.loadStatus(path) == nil {
                 throw DiskError.doesNotExist(path)
@@ -63,6 +64,7 @@ struct DiskAddition {
     func apply(as files: FileOwner) throws {
         try FileSystem.makeDirectory(FileSystem.directory(of: path))
         try FileSystem.makeDirectory(path, permissions: 0o700)
+        try relabelling?.setFilesAsideIfUnknown(at: path)
         try files.assign(FileSystem.resolved(path), recursively: lock != nil)
         try label.save(to: path)
         for name in [DiskLabel.fileName, DiskLabel.copyName] { try files.assign(path + "/" + name) }
@@ -71,10 +73,18 @@ struct DiskAddition {
 
     private init(_ path: String, for owner: DiskOwner) throws {
         self.path = path
-        // The label of a disk with data may have been deleted.
-        let known =
-            try DiskLabel.load(from: path)
-            ?? Self.usedFolder(in: path).flatMap { _ in try DiskLabel.loadCopy(from: path) }
+        let known: DiskLabel?
+        do {
+            // The label of a disk with data may have been deleted.
+            known =
+                try DiskLabel.load(from: path)
+                ?? Self.usedFolder(in: path).flatMap { _ in try DiskLabel.loadCopy(from: path) }
+        } catch is CorruptDiskLabel {
+            lock = try Self.lock(path)
+            let replacement = try DiskRelabelling(path, for: owner)
+            (relabelling, label, report) = (replacement, replacement.label, replacement.report)
+            return
+        }
         if let found = known, try !Self.isLeftover(found, at: path, owner) {
             guard found.cluster == owner.cluster else { throw DiskError.otherCluster(path, found) }
             let isOwn = found.owner == owner.peer

@@ -29,6 +29,7 @@ final class DiskSupervisor: Sendable {
 
     private struct State {
         var report: DiskRules.Report
+        var takeover: DiskTakeover
         /// `nil` from the moment that it fails.
         var session: Session?
         var disk: LocalDisk?
@@ -58,7 +59,10 @@ final class DiskSupervisor: Sendable {
         var log = environment.daemon.log
         log[metadataKey: "disk"] = "\(path)"
         self.log = log
-        state = Mutex(State(report: DiskRules.Report(path: path)))
+        state = Mutex(
+            State(
+                report: DiskRules.Report(path: path),
+                takeover: DiskTakeover(timers: environment.timers)))
     }
 
     private var daemon: TransferEnvironment { environment.daemon }
@@ -199,7 +203,9 @@ final class DiskSupervisor: Sendable {
         }
         state.withLock { ($0.report.disk, $0.mark, $0.newestRecord) = (label.id, mark, record) }
         // Before the lock, which would keep the operator from adding a removed disk again.
-        if case .joined = environment.stage.withLock({ $0 }) { try await checkState(for: label) }
+        if case .joined = environment.stage.withLock({ $0 }) {
+            try await checkState(for: label, on: workers)
+        }
         let (disk, device) = try await workers.run { [self] in
             let lock = try DirectoryLock(path)
             session.lock.withLock { $0 = lock }
@@ -231,7 +237,7 @@ final class DiskSupervisor: Sendable {
             }
             try await wakeups.wait(atMost: environment.timers.diskProbe)
         }
-        try await checkState(for: disk.label)
+        try await checkState(for: disk.label, on: session.workers)
         try await disk.attach()
         try await disk.sweep(isStateNew: isStateNew)
         try await serveReads()
@@ -243,13 +249,31 @@ final class DiskSupervisor: Sendable {
         whenChanged()
     }
 
-    private func checkState(for label: DiskLabel) async throws {
+    private func checkState(for label: DiskLabel, on workers: WorkerPool) async throws {
+        try await checkIsNoCopy(label, on: workers)
         let isRecovering = daemon.reconciler.recovery.isPending
         let failure = try await daemon.driver.read {
             DiskRules.failure(of: label, in: $0, isRecovering: isRecovering)
         }
         if let failure { throw DiskOffline(path, failure) }
         if try await isNewerThanState() { throw DiskOffline(path, DiskRules.newerThanState) }
+    }
+
+    private func checkIsNoCopy(_ label: DiskLabel, on workers: WorkerPool) async throws {
+        let original = try await daemon.driver.read { DiskTakeover.original(of: label, in: $0) }
+        let isContested = original?.status == .up && daemon.driver.isLogReachable
+        let isProven = state.withLock { $0.takeover.observe(isContested: isContested, at: .now) }
+        guard let original else { return }
+        let isCopy = try await workers.run { [path] in
+            if try DiskTakeover.isMarked(path) { return true }
+            if isProven { try DiskTakeover.mark(path) }
+            return isProven
+        }
+        guard isCopy else { return }
+        throw DiskOffline(
+            path,
+            DiskTakeover.failure(
+                asCopyOf: original, because: "that disk stayed in use after this one was added"))
     }
 
     /// Takes the disk out of the tables first, so that those whom the pool fails choose another.

@@ -1,8 +1,12 @@
+import Glibc
 import PeerRuntime
 import Pinset
 import PosixIO
 
 extension DiskWatch {
+    /// One error can be transient.
+    private static let shardFolderAttemptCount = 3
+
     /// Watches a data directory through its `storage.id`. A daemon cannot continue without that
     /// directory, so the error of `check` ends it.
     init(dataDirectory path: String, storageID: StorageID, workers: WorkerPool) {
@@ -23,16 +27,20 @@ extension DiskWatch {
         self.init(workers: workers, check: check)
     }
 
-    /// The cluster would count on files that cannot be read. The files of a folder that is
-    /// missing or damaged are reported one by one instead.
+    /// The cluster would count on files that cannot be read, and send repairs to a folder that
+    /// cannot take them. The files of a folder that was deleted are reported one by one instead.
     private static func checkShardFolder(in path: String) throws(DiskOffline) {
-        do throws(IOError) {
-            _ = try Directory(path + "/shards")
-        } catch {
-            guard error.isInaccessible else { return }
-            throw DiskOffline(
-                path, .errors,
-                "\(error); the daemon is exiting, so that other peers repair its shards")
+        for attempt in 1...shardFolderAttemptCount {
+            do throws(IOError) {
+                _ = try Directory(path + "/shards").openNames().next()
+                return
+            } catch {
+                if error.code == ENOENT || error.isOfProcess { return }
+                guard attempt == shardFolderAttemptCount else { continue }
+                throw DiskOffline(
+                    path, .errors,
+                    "\(error); the daemon is exiting, so that other peers repair its shards")
+            }
         }
     }
 

@@ -21,6 +21,8 @@ package final class PendingRecovery: Sendable {
         var missing: [RecoveryStatus.Item] = []
         /// Where late disks have some of those items.
         var findings: Set<LateFinding> = []
+        /// See `RecoveryStatus.unseen`.
+        var unseen: [String: String]?
     }
 
     private let path: String
@@ -39,16 +41,18 @@ package final class PendingRecovery: Sendable {
     }
 
     /// Marks a data directory that no daemon uses. The findings of an unfinished recovery stay.
-    package static func begin(in directory: String) throws {
+    package static func begin(in directory: String, unseen: [ClusterFact.Holder] = []) throws {
         var content = try load(path(in: directory)) ?? Content()
         content.isSurveyed = false
+        let names = unseen.map { ("\($0.id)", $0.name) }
+        content.unseen = (content.unseen ?? [:]).merging(names) { $1 }
         try save(content, to: path(in: directory))
     }
 
     package var isPending: Bool { content.withLock { $0 != nil } }
 
     var status: RecoveryStatus? {
-        content.withLock { $0.map { RecoveryStatus(missing: $0.missing) } }
+        content.withLock { $0.map { RecoveryStatus(missing: $0.missing, unseen: $0.unseen) } }
     }
 
     func start() async throws {

@@ -6,8 +6,12 @@ package struct FinishedRecovery: Equatable, Sendable, Codable {
     package var finished: [String]
     /// The IDs of the peers that are down or unreachable. A recovery may still be pending there.
     package var unreachable: [String]
+    /// The names of the disks that the recovery has not seen and that were not added since.
+    /// Releases up to 0.5.0 omit it.
+    package var unseen: [String]?
 
-    package init(finished: [String], unreachable: [String]) {
+    package init(finished: [String], unreachable: [String], unseen: [String] = []) {
+        self.unseen = unseen
         self.finished = finished
         self.unreachable = unreachable
     }

@@ -8,6 +8,13 @@ extension HealthModel {
 
     var recoveringPeers: [PeerID] { disks.filter { $0.disk.recovery != nil }.map(\.peer) }
 
+    /// The names of the disks that a pending recovery has not seen, and that are still absent.
+    var unseenDisks: [String] {
+        let known = Set(observed.holders.map(\.peer.description))
+        let all = disks.flatMap { $0.disk.recovery?.unseen ?? [:] }
+        return Set(all.filter { !known.contains($0.key) }.map(\.value)).sorted()
+    }
+
     var recoveryIssues: [HealthIssue] {
         let affected = disks.filter { $0.disk.recovery?.missing.isEmpty == false }
         guard !affected.isEmpty else { return [] }

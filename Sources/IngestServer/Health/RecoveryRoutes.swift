@@ -50,6 +50,6 @@ struct RecoveryRoutes: Sendable {
         }
         return FinishedRecovery(
             finished: pending.map(\.description),
-            unreachable: model.offline.sorted().map(\.description))
+            unreachable: model.offline.sorted().map(\.description), unseen: model.unseenDisks)
     }
 }

@@ -22,14 +22,17 @@ package struct RecoveryStatus: Codable, Equatable, Sendable {
     /// The first items.
     package var missing: [Item]
     package var missingCount: Int
+    /// The names of the disks that the recovery has not seen, by ID. Some may have been added since.
+    package var unseen: [String: String]?
 
-    package init(missing all: [Item]) {
+    package init(missing all: [Item], unseen: [String: String]? = nil) {
+        self.unseen = unseen
         missing = Array(all.prefix(Self.itemLimit))
         missingCount = all.count
     }
 
     private enum CodingKeys: String, CodingKey {
-        case missing
+        case missing, unseen
         case missingCount = "missing_count"
     }
 }

@@ -123,7 +123,7 @@ package struct CorruptDiskLabel: Error, CustomStringConvertible {
     package let path: String
 
     package var description: String {
-        "\(path) and its copy are corrupt; replace the disk, and keep its files until "
-            + "ingest-cli verify --all succeeds"
+        "\(path) and its copy are corrupt; `ingestd disks add` writes a new label and keeps the "
+            + "files. Omit the disk from `ingestd init`, and add it afterwards"
     }
 }
