@@ -76,7 +76,9 @@ extension ServiceClient {
     package func removeDataset(
         _ dataset: DatasetAddress, undoWindow: String?
     ) async throws -> [CatalogVersion] {
-        try await versionLines(.DELETE, dataset, [], Self.items(["keep-for": undoWindow]))
+        try await removing(keepingFor: undoWindow) {
+            try await versionLines(.DELETE, dataset, [], $0)
+        }
     }
 
     /// Undoes the dataset's last removal.
@@ -89,8 +91,10 @@ extension ServiceClient {
     package func prune(
         _ dataset: DatasetAddress, rules: [QueryItem], undoWindow: String?, isDryRun: Bool
     ) async throws -> [CatalogVersion] {
-        let query = Self.items(["keep-for": undoWindow, "dry-run": isDryRun ? "true" : nil])
-        return try await versionLines(.POST, dataset, ["prune"], rules + query)
+        let query = rules + Self.items(["dry-run": isDryRun ? "true" : nil])
+        return try await removing(keepingFor: undoWindow) {
+            try await versionLines(.POST, dataset, ["prune"], query + $0)
+        }
     }
 
     // MARK: Versions
@@ -122,8 +126,9 @@ extension ServiceClient {
     package func removeVersion(
         _ version: String, of dataset: DatasetAddress, undoWindow: String?
     ) async throws -> CatalogVersion {
-        try await document(
-            .DELETE, dataset, ["versions", version], Self.items(["keep-for": undoWindow]))
+        try await removing(keepingFor: undoWindow) {
+            try await document(.DELETE, dataset, ["versions", version], $0)
+        }
     }
 
     package func restoreVersion(

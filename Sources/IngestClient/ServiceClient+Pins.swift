@@ -39,11 +39,58 @@ extension ServiceClient {
     package func removePin(
         _ root: String, owner: String?, keepingFor duration: String?, sparesLive: Bool = false
     ) async throws -> (pin: PinDocument, claimCount: Int) {
-        let query = Self.items(["keep-for": duration, "owner": owner])
         let path =
             try sparesLive ? APIPath.removedPin(of: Self.component(root)) : Self.pinPath(root)
-        let (bytes, headers) = try await call(request(.DELETE, path, query))
+        let (bytes, headers) = try await removing(keepingFor: duration) {
+            try await call(request(.DELETE, path, $0 + Self.items(["owner": owner])))
+        }
         return (try decoded(bytes), headers.first(name: "X-Pin-Claims").flatMap { Int($0) } ?? 1)
+    }
+
+    /// Every version and plain pin with a root, including removed ones; `nil` if the daemon
+    /// predates the route or has no claims yet.
+    package func claims(on root: String) async throws -> [ClaimDocument]? {
+        do {
+            return try await page(APIPath.claims(on: try Self.component(root))).values
+        } catch let error as ClientError
+            where [.pathUnknown, .pinNotFound].contains(error.errorCode)
+        {
+            return nil
+        }
+    }
+
+    /// The claims that `removePin` would remove.
+    package func previewRemoval(_ root: String, owner: String?, isImmediate: Bool, sparesLive: Bool)
+        async throws -> [ClaimDocument]
+    {
+        let removal = sparesLive ? "removed" : isImmediate ? "immediate" : "undoable"
+        do {
+            return try await page(
+                APIPath.claims(on: try Self.component(root)),
+                Self.items(["removal": removal, "owner": owner])
+            ).values
+        } catch let error as ClientError where error.errorCode == .pathUnknown {
+            throw ClientError.refused(
+                ErrorDocument(
+                    .upgradeRequired,
+                    "the daemon cannot preview a removal; upgrade it. Nothing was removed"))
+        }
+    }
+
+    /// Sends a removal with its undo window.
+    ///
+    /// - Parameter duration: `nil` deletes immediately, whatever the daemon's `api.keep-for` is.
+    func removing<Value>(
+        keepingFor duration: String?, _ send: ([QueryItem]) async throws -> Value
+    ) async throws -> Value {
+        do {
+            return try await send([
+                QueryItem(name: KeepFor.name, value: duration ?? KeepFor.immediate)
+            ])
+        } catch let error as ClientError where duration == nil && error.errorCode == .badParameter {
+            // Releases up to 0.5.0 refuse the value, and delete immediately without the parameter.
+            return try await send([])
+        }
     }
 
     /// - Returns: The pin, and whether the service reported that there was nothing to restore.

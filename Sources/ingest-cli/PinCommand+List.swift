@@ -7,7 +7,7 @@ import ShardPlanner
 extension PinCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "ls", abstract: "List pins, or show one pin.",
+            commandName: "ls", abstract: "List pins, or show one pin with all claims on its root.",
             discussion: """
                 On a terminal, or with --long, --name or --owner, the list is a table with size, \
                 replicas and health. Otherwise each line has the CID, creation time and name.
@@ -42,7 +42,8 @@ extension PinCommand {
         func run() async throws {
             try await service.withClient { client in
                 if let root {
-                    let pin = try await client.allocation(root, owner: rootOptions.owner)
+                    var pin = try await client.allocation(root, owner: rootOptions.owner)
+                    pin.claims = try await client.claims(on: pin.cid)
                     try PinCommand.show(pin, asJSON: service.isJSON)
                 } else if removed {
                     try await listRemoved(client)
@@ -136,6 +137,10 @@ extension PinCommand {
             ("created", "\(pin.timestamp)"),
             ("expires", pin.expireAt?.description ?? ""),
         ]
-        try FieldList(rows: rows, metadata: pin.metadata).print()
+        let claims = (pin.claims ?? []).map { claim in
+            let state = claim.removedUntil.map { "; removed, restorable until \($0)" } ?? ""
+            return (label: "claim", value: claim.text + state)
+        }
+        try FieldList(rows: rows + claims, metadata: pin.metadata).print()
     }
 }

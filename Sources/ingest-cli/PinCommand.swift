@@ -1,5 +1,6 @@
 import ArgumentParser
 import IngestAPI
+import IngestClient
 import Multiformats
 
 struct PinCommand: AsyncParsableCommand {
@@ -26,11 +27,13 @@ struct PinCommand: AsyncParsableCommand {
                 Shards are deleted after --keep-for; until then, `pin restore` undoes the removal. \
                 A name removes only its newest version; `dataset rm` removes all. A CID removes \
                 every live version and plain pin with that root, in all datasets. With --now, it deletes \
-                the removed ones only if there is no live one, or with --removed.
+                the removed ones only if there is no live one, or with --removed. The command \
+                names each version that it removes, and --dry-run shows them first.
 
                 Examples:
                   ingest-cli pin rm photos
                   ingest-cli pin rm --now photos@3
+                  ingest-cli pin rm --dry-run photos
                 """)
 
         @Argument(help: "Dataset names, NAME@VERSION or root CIDs.")
@@ -38,6 +41,9 @@ struct PinCommand: AsyncParsableCommand {
 
         @Flag(help: "With --now: delete only versions and pins that are already removed.")
         var removed = false
+
+        @Flag(help: "List the versions and pins that would be removed, and remove nothing.")
+        var dryRun = false
 
         @OptionGroup var removal: RemovalFlags
         @OptionGroup var rootOptions: RootOptions
@@ -52,20 +58,35 @@ struct PinCommand: AsyncParsableCommand {
         func run() async throws {
             try await service.withClient { client in
                 for root in roots {
-                    let (pin, claimCount) = try await client.removePin(
-                        root, owner: rootOptions.owner, keepingFor: removal.undoWindow,
-                        sparesLive: removed)
-                    var text = "removed \(pin.cid)"
-                    if !removal.now, let end = pin.expireAt {
-                        text += "; `pin restore` can undo this until \(end)"
-                    }
-                    try service.report(pin, as: text)
-                    if claimCount > 1, !removed {
-                        Console.notify(
-                            "this removed all \(claimCount) versions and pins with that root; "
-                                + "NAME@VERSION removes only one")
-                    }
+                    try await dryRun ? preview(root, client) : remove(root, client)
                 }
+            }
+        }
+
+        private func preview(_ root: String, _ client: ServiceClient) async throws {
+            let claims = try await client.previewRemoval(
+                root, owner: rootOptions.owner, isImmediate: removal.now, sparesLive: removed)
+            for claim in claims {
+                try service.report(
+                    claim, as: "would \(removal.now ? "delete" : "remove") \(claim.text)")
+            }
+        }
+
+        private func remove(_ root: String, _ client: ServiceClient) async throws {
+            let (pin, claimCount) = try await client.removePin(
+                root, owner: rootOptions.owner, keepingFor: removal.undoWindow, sparesLive: removed)
+            var text = "removed \(pin.cid)"
+            if !removal.now, let end = pin.expireAt {
+                text += "; `pin restore` can undo this until \(end)"
+            }
+            try service.report(pin, as: text)
+            for claim in pin.claims ?? [] {
+                Console.notify("\(removal.now ? "deleted" : "removed") \(claim.text)")
+            }
+            if claimCount > 1, !removed {
+                Console.notify(
+                    "this removed all \(claimCount) versions and pins with that root; "
+                        + "NAME@VERSION removes only one")
             }
         }
     }
@@ -99,5 +120,14 @@ struct PinCommand: AsyncParsableCommand {
                 }
             }
         }
+    }
+}
+
+extension ClaimDocument {
+    var text: String {
+        let subject =
+            version.map { "\(name)@\($0)" } ?? (name.isEmpty ? "a plain pin" : "the pin '\(name)'")
+        let details = tags.map { "tag \($0)" } + (owner.map { ["owner \($0)"] } ?? [])
+        return details.isEmpty ? subject : "\(subject) (\(details.joined(separator: ", ")))"
     }
 }

@@ -37,6 +37,7 @@ package enum APIPath {
     package static func safeToStop(_ id: String) -> String { "\(peer(id))/safe-to-stop" }
     package static func drain(_ id: String) -> String { "\(peer(id))/drain" }
     package static func allocation(of cid: String) -> String { "\(allocations)/\(cid)" }
+    package static func claims(on cid: String) -> String { "\(allocations)/\(cid)/claims" }
     package static func pin(of cid: String) -> String { "\(pins)/\(cid)" }
     package static func removedPin(of cid: String) -> String { "/removed-pins/\(cid)" }
     package static func shardTable(of root: String) -> String { "\(shards)/\(root)" }

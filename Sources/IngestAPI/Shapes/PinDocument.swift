@@ -34,6 +34,8 @@ package struct PinDocument: Equatable, Sendable {
     package var timestamp = WallTime.zero
     /// Only in a list of removed pins: the size of the file content.
     package var size: UInt64?
+    /// Only in the response to a removal, which lists what it has removed, and from `pin ls`.
+    package var claims: [ClaimDocument]?
 
     package init(cid: String, type: PinKind) {
         self.cid = cid
@@ -44,7 +46,7 @@ package struct PinDocument: Equatable, Sendable {
 extension PinDocument: Codable {
     private enum CodingKeys: String, CodingKey {
         case name, mode, metadata, origins, cid, type, allocations, reference, timestamp, erasure,
-            size
+            size, claims
         case replicationFactorMin = "replication_factor_min"
         case replicationFactorMax = "replication_factor_max"
         case shardSize = "shard_size"
@@ -76,6 +78,7 @@ extension PinDocument: Codable {
         try container.encode(reference, forKey: .reference)
         try container.encode(timestamp, forKey: .timestamp)
         try container.encodeIfPresent(size, forKey: .size)
+        try container.encodeIfPresent(claims, forKey: .claims)
     }
 
     /// Takes null for an empty list, which Go writes.
@@ -102,5 +105,6 @@ extension PinDocument: Codable {
         reference = try container.decodeIfPresent(String.self, forKey: .reference)
         timestamp = try container.decode(WallTime.self, forKey: .timestamp)
         size = try container.decodeIfPresent(UInt64.self, forKey: .size)
+        claims = try container.decodeIfPresent([ClaimDocument].self, forKey: .claims)
     }
 }

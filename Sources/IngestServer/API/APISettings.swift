@@ -26,6 +26,8 @@ package struct APISettings: Sendable {
     package var lockLimit = Duration.seconds(3653 * 86_400)
     /// The longest undo window of a token with a quota; `nil` for no limit.
     package var undoLimit: Duration?
+    /// That of a removal without `keep-for`; `nil` deletes immediately.
+    package var defaultUndoWindow: Duration?
     package var imports = ImportSettings()
     /// Requests per second and client; `nil` for no limit.
     package var requestRate: Int?

@@ -119,7 +119,7 @@ extension CatalogRoutes {
     }
 
     private func removeVersion(_ call: APICall, _: CatalogParameters) async throws -> Response {
-        let end = try await editor.end(ofUndoWindow: call.undoWindow(), for: call.token)
+        let end = try await editor.end(ofUndoWindow: editor.undoWindow(of: call), for: call.token)
         let claim = try await version(
             call.secondArgument, of: datasetToRemove(call),
             in: end == nil ? .pinnedOrRemoved : .pinned)
@@ -163,7 +163,7 @@ extension CatalogRoutes {
     // MARK: Pruning
 
     private func prune(_ call: APICall, _ parameters: CatalogParameters) async throws -> Response {
-        let window = try call.undoWindow()
+        let window = try editor.undoWindow(of: call)
         let dataset = try await dataset(of: call, requiring: parameters.isDryRun ? nil : .remove)
         let given = parameters.retention
         let rules = given.isEmpty ? dataset.policy.retention : Retention().overridden(by: given)
@@ -181,7 +181,7 @@ extension CatalogRoutes {
             throw Problem(
                 .conflict,
                 "every version that would remain is unavailable, so nothing was removed; check "
-                    + "ingest-cli health, or remove versions with pin rm")
+                    + "ingest-cli health, or remove versions with dataset rm NAME@VERSION")
         }
         let end =
             parameters.isDryRun ? nil : try await editor.end(ofUndoWindow: window, for: call.token)

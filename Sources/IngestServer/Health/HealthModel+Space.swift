@@ -60,7 +60,8 @@ extension HealthModel {
     }
 
     private var waysToFreeSpace: String {
-        (removedPinHint ?? "delete pins with `ingest-cli pin rm --now`") + ", or add capacity"
+        (removedPinHint ?? "remove versions with `ingest-cli prune` or `ingest-cli dataset rm`")
+            + ", or add capacity"
     }
 
     private var removedPinHint: String? {

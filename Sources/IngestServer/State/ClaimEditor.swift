@@ -12,7 +12,7 @@ import UploadService
 /// Each change checks the read-only mode and the quotas, and writes the root records before it
 /// returns. The caller checks permissions.
 struct ClaimEditor: Sendable {
-    /// The undo window of a removal whose request specifies none.
+    /// The undo window of the removals that have no `keep-for` parameter, such as retention's.
     static let defaultUndoWindow = Duration.seconds(24 * 3600)
     /// Keeps a command small, and short to apply.
     static let claimsPerCommand = 5_000
@@ -25,6 +25,8 @@ struct ClaimEditor: Sendable {
     let owners: Owners
     /// Applies to tokens with a quota.
     let undoLimit: Duration?
+    /// The value of `api.keep-for`.
+    let configuredUndoWindow: Duration?
     let log: Logger
 
     func checkIsWritable() async throws {
@@ -39,6 +41,21 @@ struct ClaimEditor: Sendable {
         let change = try PinChange(parameters, now: try await clock.synchronizeClusterTime())
         if change.erasure != nil { try ErasureCodec.checkAvailable() }
         return change
+    }
+
+    /// How long a removal can be undone; `nil` if the request deletes immediately.
+    func undoWindow(of call: APICall) throws -> Duration? {
+        guard let item = try call.query().first(where: { $0.name == KeepFor.name }) else {
+            return configuredUndoWindow
+        }
+        let text = item.value ?? ""
+        if text == KeepFor.immediate { return nil }
+        guard let window = GoDuration.parse(text), window > .zero else {
+            throw Problem(
+                .badParameter,
+                "keep-for '\(text.prefix(40))' is not a duration such as 30m or 7d, or 'none'")
+        }
+        return window
     }
 
     /// Counts from the cluster's time, because the local clock may be behind it.
@@ -186,18 +203,5 @@ struct ClaimEditor: Sendable {
                 "cannot update the root record; retrying in the background",
                 metadata: ["error": "\(error)"])
         }
-    }
-}
-
-extension APICall {
-    /// How long a removal can be undone; `nil` if the request deletes immediately.
-    func undoWindow() throws -> Duration? {
-        guard let item = try query().first(where: { $0.name == "keep-for" }) else { return nil }
-        let text = item.value ?? ""
-        guard let window = GoDuration.parse(text), window > .zero else {
-            throw Problem(
-                .badParameter, "keep-for '\(text.prefix(40))' is not a duration such as 30m or 7d")
-        }
-        return window
     }
 }

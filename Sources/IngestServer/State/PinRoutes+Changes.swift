@@ -111,7 +111,7 @@ extension PinRoutes {
 
     /// - Parameter sparesLive: Permanently deletes only claims that are already removed.
     func removePin(_ call: APICall, sparesLive: Bool = false) async throws -> Response {
-        let window = try sparesLive ? nil : call.undoWindow()
+        let window = try sparesLive ? nil : editor.undoWindow(of: call)
         let target = try await target(of: call, in: window == nil ? .pinnedOrRemoved : .pinned)
         try await editor.checkIsWritable()
         let end = try await editor.end(ofUndoWindow: window, for: call.token)
@@ -131,11 +131,12 @@ extension PinRoutes {
     {
         let root = target.root
         let (claims, found) = try await driver.read { state -> ([Claim], PinDocument?) in
-            let claims = try state.claimsToRemove(target, for: token) {
-                $0.isLive ? !sparesLive : end == nil
-            }
+            let claims = try state.claimsToRemove(
+                target, for: token, isImmediate: end == nil, sparesLive: sparesLive)
             if let shown = Claim.displayed(among: claims) {
-                return (claims, state.pinDocument(of: shown))
+                var document = state.pinDocument(of: shown)
+                document?.claims = claims.map { state.document(of: $0, removedUntil: end) }
+                return (claims, document)
             }
             if sparesLive, state.hasClaims || state.root(root)?.root == root {
                 throw Problem(.pinNotFound, "\(root) has no removed version or pin to delete")
@@ -154,6 +155,28 @@ extension PinRoutes {
         return response
     }
 
+    /// The claims on a root, or with `removal` those that such a removal would take. It is no
+    /// parameter of the removal itself, because an older peer that ignored it would delete them.
+    func listClaims(_ call: APICall) async throws -> Response {
+        let removal = try call.query().first { $0.name == "removal" }.map { $0.value ?? "" }
+        guard [nil, "undoable", "immediate", "removed"].contains(removal) else {
+            throw Problem(.badParameter, "removal must be undoable, immediate or removed")
+        }
+        let isImmediate = removal != "undoable"
+        let target = try await target(
+            of: call, in: isImmediate ? .pinnedOrRemoved : .pinned, isWrite: removal != nil)
+        let documents = try await driver.read { [token = call.token] state in
+            let claims =
+                try removal == nil
+                ? state.claims(on: target.root).filter { token?.maySee($0.options) != false }
+                : state.claimsToRemove(
+                    target, for: token, isImmediate: isImmediate, sparesLive: removal == "removed")
+            return claims.map { state.document(of: $0, removedUntil: $0.removal?.until) }
+        }
+        guard !documents.isEmpty else { throw Self.notPinned(target.root) }
+        return try .lines(documents)
+    }
+
     /// Explains why the token cannot act on a claim, unless that would reveal the claim.
     fileprivate static func checkVisible(
         _ claims: [Claim], permit permission: Permission, _ token: TokenRecord?
@@ -165,6 +188,13 @@ extension PinRoutes {
 }
 
 extension PinsetState {
+    fileprivate func document(of claim: Claim, removedUntil end: LogTime?) -> ClaimDocument {
+        ClaimDocument(
+            name: claim.options.name, version: claim.version?.number,
+            tags: claim.version?.tags ?? [], owner: ownerName(claim.owner) ?? claim.owner,
+            removedUntil: end.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) })
+    }
+
     fileprivate func claim(_ claim: Claim, meets wanted: PinParameters) -> Bool {
         pinDocument(of: claim).map(wanted.isMet) ?? false
     }
@@ -187,9 +217,9 @@ extension PinsetState {
 
     /// An immediate removal reaches removed claims once no live one is left.
     fileprivate func claimsToRemove(
-        _ target: Resolution, for token: TokenRecord?, among isIncluded: (Claim) -> Bool
+        _ target: Resolution, for token: TokenRecord?, isImmediate: Bool, sparesLive: Bool
     ) throws -> [Claim] {
-        let all = claims(addressedBy: target).filter(isIncluded)
+        let all = claims(addressedBy: target).filter { $0.isLive ? !sparesLive : isImmediate }
         let permitted = all.filter { Permission.remove.isGranted(to: token, on: $0) }
         if permitted.isEmpty { try PinRoutes.checkVisible(all, permit: .remove, token) }
         return permitted.contains(where: \.isLive) ? permitted.filter(\.isLive) : permitted

@@ -32,6 +32,9 @@ struct PinRoutes: Sendable {
             Route(.get, "/allocations/{root}", scopes: [.read], traits: .filtersByToken) {
                 try .json(await document(of: $0.cid(), as: $0.claim, seenBy: $0.token))
             },
+            Route(
+                .get, APIPath.claims(on: "{cid}"), scopes: [.read, .manage], traits: .filtersByToken
+            ) { try await listClaims($0) },
         ]
         // Not a parameter of DELETE /pins: an older peer that ignored it would delete live claims.
         let deletion = Route(
@@ -104,9 +107,11 @@ struct PinRoutes: Sendable {
         return try .json(await update(target, parameters, for: call))
     }
 
-    func target(of call: APICall, in scope: VersionScope) async throws -> Resolution {
+    func target(of call: APICall, in scope: VersionScope, isWrite: Bool = true) async throws
+        -> Resolution
+    {
         var target = try await resolver.resolve(
-            call.argument, RootResolver.Context(call, in: scope, isWrite: true))
+            call.argument, RootResolver.Context(call, in: scope, isWrite: isWrite))
         guard target.name == nil else { return target }
         // Another peer may have just added or removed a claim. Without quorum the command fails.
         _ = await driver.catchUp(within: .seconds(1))

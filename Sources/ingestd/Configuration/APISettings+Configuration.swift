@@ -15,6 +15,7 @@ extension APISettings {
         fetch = configuration.fetch
         lockLimit = configuration.lockLimit
         undoLimit = configuration.undoLimit
+        defaultUndoWindow = configuration.defaultUndoWindow
         imports = configuration.imports
         corsOrigins = configuration.corsOrigins
         listing = configuration.listing

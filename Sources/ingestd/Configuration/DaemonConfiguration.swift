@@ -80,6 +80,7 @@ struct DaemonConfiguration: Sendable {
     var scrubPeriod: Duration
     var lockLimit: Duration
     var undoLimit: Duration?
+    var defaultUndoWindow: Duration?
     var removedDataFactor: Int
     private static let century = Duration.seconds(3_153_600_000)
     var auditRetention: Duration
@@ -140,6 +141,10 @@ struct DaemonConfiguration: Sendable {
         undoLimit =
             values.text(.undoLimit).isEmpty
             ? nil : try values.duration(.undoLimit, in: .seconds(86_400)...(.seconds(315_360_000)))
+        let undoWindows = Duration.seconds(1)...(undoLimit ?? .seconds(315_360_000))
+        defaultUndoWindow =
+            values.text(.defaultUndoWindow).isEmpty
+            ? nil : try values.duration(.defaultUndoWindow, in: undoWindows)
         removedDataFactor = try values.integer(.removedDataFactor, in: 0...1_000_000)
         let name = values.text(.peerName)
         peerName = name.isEmpty ? machineName : name

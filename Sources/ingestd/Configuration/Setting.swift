@@ -66,6 +66,12 @@ struct Setting: Sendable {
             Maximum requests per second per token, or per client address without authentication;
             further requests get HTTP 429, or are delayed on gateway.listen. 0: unlimited.
             """)
+    static let defaultUndoWindow = Setting(
+        name: "api.keep-for", defaultValue: "",
+        help: """
+            Undo window of an HTTP removal that has no keep-for parameter, such as 24h.
+            Empty: such a removal deletes immediately.
+            """)
     static let undoLimit = Setting(
         name: "api.max-keep-for", defaultValue: "",
         help: """
@@ -266,7 +272,8 @@ struct Setting: Sendable {
 
     private static let general = [
         listen, tlsCertificate, tlsKey, tokenFile, apiNames, idleTimeout, uploadLease, maxUploads,
-        requestRate, undoLimit, removedDataFactor, compatibilityListen, corsOrigins, peerName,
+        requestRate, defaultUndoWindow, undoLimit, removedDataFactor, compatibilityListen,
+        corsOrigins, peerName,
         zone, hostTag,
         clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdUser, etcdPasswordFile,
         etcdCompact, etcdClientListen,

@@ -306,6 +306,8 @@ def what_the_client_lists_is_what_the_service_says(bench):
                 (['shards', 'why', shard], '/shards/%s/why' % shard, ['shard 0 of upload', own[-8:], 'chosen']),
                 (['uploads'], '/uploads', ['open', own])):
             wanted = daemon.api.get_lines(path)
+            if words == ['pin', 'ls', root]:
+                wanted[0]['claims'] = daemon.api.get_lines(path + '/claims')
             found = json_lines(client.run(*words, '--enc', 'json')[0])
             expect(wanted and found == wanted, '%s lists %s, the service %s', ' '.join(words), found, wanted)
             out, _ = client.run(*words)
@@ -364,7 +366,7 @@ def removed_pins_are_told_and_gone(bench):
     with bench.daemon() as daemon:
         client = Client(bench, daemon.api)
         roots = [add(daemon.api, [Entry('f', b'root %d' % number)]).root for number in range(3)]
-        wanted = daemon.api.get_json('/allocations/' + roots[0])
+        wanted = daemon.api.get_json('/allocations/' + roots[0]) | {'claims': [{'name': '', 'tags': []}]}
         found = json_lines(client.run('pin', 'rm', '--now', '--enc', 'json', roots[0])[0])
         expect(found == [wanted], 'removed is %s, it was %s', found, wanted)
         expect(set(daemon.pins()) == set(roots[1:]), 'pinned is %s', list(daemon.pins()))
