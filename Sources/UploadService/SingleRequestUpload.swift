@@ -21,6 +21,8 @@ package final class SingleRequestUpload {
         package var expectedByteCount: Int?
         /// Reads parts as Kubo does, and commits each top-level entry as a root of its own.
         package var followsKubo = false
+        /// See `UploadReader`.
+        package var isFromBrowser = false
         /// The state must remember the result under the ID of the upload.
         package var needsRecord = false
         package var progress: ProgressReport?
@@ -54,7 +56,9 @@ package final class SingleRequestUpload {
             session = opened.session
             return
         }
-        let form = UploadReader(boundary: boundary, followsKubo: request.followsKubo)
+        let form = UploadReader(
+            boundary: boundary, followsKubo: request.followsKubo,
+            isFromBrowser: request.isFromBrowser)
         let splitsRoots =
             try request.followsKubo && request.parameters.target == nil
             && !request.parameters.importOptions().wrap

@@ -38,16 +38,28 @@ package struct UploadReader {
     private var nested: NestedMultipartParser?
     private var rest: State
     private let followsKubo: Bool
+    private let isFromBrowser: Bool
+    /// A part with an empty file name that has had no content yet.
+    private var unchosen: UploadEntry?
+    /// The content that follows the `beginFile` of such a part.
+    private var firstBytes: UnsafeRawBufferPointer?
+    private var hasSkippedPart = false
+    private var hasEntry = false
 
-    /// - Parameter followsKubo: See `UploadEntry`.
+    /// - Parameters:
+    ///   - followsKubo: See `UploadEntry`.
+    ///   - isFromBrowser: Skips empty parts with an empty file name, which stand for file inputs
+    ///     without a chosen file. Other clients send an empty standard input in the same way.
+    ///     Such a reader cannot be resumed.
     package init(
         boundary: MultipartBoundary, limits: MultipartLimits = MultipartLimits(),
-        resuming state: State = State(), followsKubo: Bool = false
+        resuming state: State = State(), followsKubo: Bool = false, isFromBrowser: Bool = false
     ) {
         parser = MultipartParser(boundary: boundary, limits: limits, resuming: state.parser)
         nested = state.nested.map { NestedMultipartParser(resuming: $0, limits: limits) }
         rest = state
         self.followsKubo = followsKubo
+        self.isFromBrowser = isFromBrowser
     }
 
     /// A point from which reading can be resumed. Read it only after `next` has returned nil.
@@ -66,15 +78,21 @@ package struct UploadReader {
     package mutating func next(
         _ input: inout UnsafeRawBufferPointer
     ) throws(UploadError) -> Event? {
+        if let bytes = firstBytes.take() { return .data(bytes) }
         while let event = try parserNext(&input) {
             switch event {
             case .partBegin(let header):
                 if let event = try begin(header) { return event }
             case .data(let bytes):
+                if let entry = unchosen.take() {
+                    (firstBytes, hasEntry) = (bytes, true)
+                    return .beginFile(entry)
+                }
                 guard let pending = rest.pendingEntry else { return .data(bytes) }
                 try take(bytes, for: pending)
             case .partEnd:
-                return try end()
+                guard unchosen.take() != nil else { return try end() }
+                hasSkippedPart = true
             }
         }
         return nil
@@ -90,6 +108,7 @@ package struct UploadReader {
             throw .multipart(error)
         }
         guard parser.state.partCount > 0 else { throw .noEntries }
+        guard hasEntry || !hasSkippedPart else { throw .noFileChosen }
     }
 
     private mutating func parserNext(
@@ -130,6 +149,11 @@ package struct UploadReader {
 
     private mutating func begin(_ header: PartHeader) throws(UploadError) -> Event? {
         let entry = try entry(header)
+        if isFromBrowser, header.kind == .file, header.filename == [] {
+            unchosen = entry
+            return nil
+        }
+        hasEntry = true
         if header.kind == .file { return .beginFile(entry) }
         rest.pendingEntry = header
         return nil
@@ -175,6 +199,7 @@ package enum UploadError: Error, CustomStringConvertible {
     case directoryWithBody(part: Int, path: String)
     case symlinkTargetTooLong(part: Int, limit: Int)
     case noEntries
+    case noFileChosen
 
     package var description: String {
         switch self {
@@ -188,6 +213,8 @@ package enum UploadError: Error, CustomStringConvertible {
             "part \(part): the symlink target is longer than \(limit) bytes"
         case .noEntries:
             "the form has no parts; send at least one file"
+        case .noFileChosen:
+            "no file was chosen in the form, so nothing was changed; choose a file"
         }
     }
 }

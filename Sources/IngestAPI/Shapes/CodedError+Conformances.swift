@@ -27,7 +27,7 @@ extension UploadError: CodedError {
         case .multipart(let error): error.errorCode
         case .entry(_, .path), .symlinkTargetTooLong: .badPath
         case .entry, .directoryWithBody: .badMultipart
-        case .noEntries: .emptyUpload
+        case .noEntries, .noFileChosen: .emptyUpload
         }
     }
 }

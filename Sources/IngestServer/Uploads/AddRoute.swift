@@ -138,6 +138,8 @@ struct AddRoute: Sendable {
         let boundary = isBare ? nil : try MultipartBoundary(contentType: type)
         var form = SingleRequestUpload.Request(parameters, boundary: boundary, log: log)
         form.followsKubo = followsKubo
+        // Kubo's JavaScript client sends unnamed content from browsers too.
+        form.isFromBrowser = !followsKubo && request.headers[.origin] != nil
         form.author = call.token?.id
         if try !Self.isCompressed(request.headers[.contentEncoding]) {
             form.expectedByteCount = request.headers[.contentLength].flatMap { Int($0) }

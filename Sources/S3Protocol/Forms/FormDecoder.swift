@@ -19,6 +19,7 @@ package struct FormDecoder {
     private var fields: [String: String] = [:]
     private var value: [UInt8] = []
     private var fileByteCount = 0
+    private var hasEmptyFilename = false
 
     package init(contentType: String?) throws(S3Error) {
         do {
@@ -57,6 +58,10 @@ package struct FormDecoder {
             throw S3Error(.malformedPOSTRequest, error.description)
         }
         guard form != nil else { throw Self.notOneFile }
+        // This is how a browser sends a file input without a chosen file.
+        guard fileByteCount > 0 || !hasEmptyFilename else {
+            throw S3Error(.invalidArgument, "no file was chosen in the form; choose a file")
+        }
     }
 
     private static let notOneFile = S3Error(
@@ -80,6 +85,7 @@ package struct FormDecoder {
         }
         guard form == nil else { throw Self.notOneFile }
         form = try PostForm(fields: fields, filename: header.filename ?? [])
+        hasEmptyFilename = header.filename == []
         (place, fileOffset) = (.file, Int(parser.state.bodyOffset))
     }
 
