@@ -12,12 +12,11 @@ extension ServiceClient {
         }
     }
 
-    /// Empty if the daemon predates the route, or the token may not use it.
+    /// Empty if the daemon predates the route.
     package func usage() async throws -> [UsageDocument] {
         do {
             return try await page(UsageDocument.path).values
-        } catch let error as ClientError where [.pathUnknown, .forbidden].contains(error.errorCode)
-        {
+        } catch let error as ClientError where error.errorCode == .pathUnknown {
             return []
         }
     }

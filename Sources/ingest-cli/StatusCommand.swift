@@ -73,7 +73,14 @@ struct StatusCommand: AsyncParsableCommand {
             // The daemon needs the reference to judge that version; this only reports an unknown one.
             if let root { _ = try await client.resolveRoot(root, owner: owner) }
             let deadline = ContinuousClock.now + (timeout ?? .zero)
-            var status = try await StatusSnapshot(root: root, owner: owner, from: client)
+            var status: StatusSnapshot
+            do {
+                status = try await StatusSnapshot(root: root, owner: owner, from: client)
+            } catch let error as ClientError
+                where error.errorCode == .forbidden && root == nil && timeout == nil && !watch
+            {
+                return try await printUsage(from: client, insteadOf: error)
+            }
             while !status.pendingWork.isEmpty, .now < deadline {
                 try await Task.sleep(for: min(Self.interval, deadline - .now))
                 status = try await StatusSnapshot(root: root, owner: owner, from: client)
@@ -97,6 +104,19 @@ struct StatusCommand: AsyncParsableCommand {
                     .partial, "timed out: " + status.pendingWork.joined(separator: "; "))
             }
         }
+    }
+
+    /// A token that may not see the cluster still sees what its owner uses.
+    private func printUsage(from client: ServiceClient, insteadOf refusal: ClientError) async throws
+    {
+        let usage = try await client.usage()
+        guard !usage.isEmpty else { throw refusal }
+        let lines =
+            try service.isJSON
+            ? usage.map { try JSONBody.encode($0) }
+            : StatusSnapshot.lines(for: usage).map { Array($0.utf8) }
+        for line in lines { try Console.shared.printLine(line) }
+        Console.notify("this token may see only its owner's usage, not the cluster")
     }
 
     private func print(_ status: StatusSnapshot) throws {

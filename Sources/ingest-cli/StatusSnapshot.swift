@@ -126,10 +126,10 @@ struct StatusSnapshot {
             let texts = [used, quota].map { ByteCountText.text(Int(clamping: $0)) }
             lines.append("quota: \(texts[0]) of \(texts[1]) used")
         }
-        return lines + usageLines
+        return lines + Self.lines(for: usage)
     }
 
-    private var usageLines: [String] {
+    static func lines(for usage: [UsageDocument]) -> [String] {
         guard !usage.isEmpty else { return [] }
         var table = TextTable(["OWNER", "USED", "REMOVED", "QUOTA"])
         table.rightAligned = [1, 2, 3]

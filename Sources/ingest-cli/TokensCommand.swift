@@ -98,6 +98,12 @@ struct TokensCommand: AsyncParsableCommand {
                 + source.map { QueryItem(name: "source", value: $0) }
             let made = try await service.withClient { try await $0.addToken(query + patterns) }
             try printSecret(of: made, isJSON: service.isJSON)
+            if let lifted = made.liftedQuotaBytes {
+                Console.shared.warn(
+                    "the quota of '\(made.name)' (\(ByteCountText.text(Int(clamping: lifted)))) is lifted, because "
+                        + "the owner had no valid token left; to keep it, add a token with --quota "
+                        + "\(lifted)")
+            }
             dataset.compactMap { TokenParameters.warning(forPattern: $0, option: "--dataset") }
                 .forEach(Console.shared.warn)
         }

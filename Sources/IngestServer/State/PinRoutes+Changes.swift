@@ -47,7 +47,7 @@ extension PinRoutes {
         let (found, isRestored) =
             try await driver.read({ $0.hasClaims })
             ? try await restoreClaims(target, expecting: wanted, for: call)
-            : try await restoreUnclaimed(target.root, by: call.caller)
+            : try await restoreUnclaimed(target.root, for: call)
         guard let document = found?.redacted(for: call.token) else {
             throw Problem(
                 .pinNotFound,
@@ -71,7 +71,7 @@ extension PinRoutes {
         if let claim = target.claim, !claim.isLive {
             try Permission.change.check(token, name: claim.options.name, owner: claim.owner)
         }
-        let restored = try await driver.read { $0.claimsToRestore(target, wanted, for: token) }
+        let restored = try await driver.read { try $0.claimsToRestore(target, wanted, for: token) }
         try await editor.restore(restored, by: call.caller)
         let document = try await driver.read { state -> PinDocument? in
             let visible = state.claims(addressedBy: target).filter {
@@ -91,7 +91,7 @@ extension PinRoutes {
         return (document, !restored.isEmpty)
     }
 
-    private func restoreUnclaimed(_ cid: CID, by caller: PinCaller) async throws -> (
+    private func restoreUnclaimed(_ cid: CID, for call: APICall) async throws -> (
         PinDocument?, isRestored: Bool
     ) {
         let (before, isRestorable) = try await driver.read {
@@ -99,7 +99,12 @@ extension PinRoutes {
         }
         // A root that was added again with an expiry may have been permanent before.
         if isRestorable, before == nil || before?.expireAt != nil {
-            try await editor.perform(.restoreRoot(cid), on: cid, by: caller) {
+            let removed = try await driver.read { state in
+                state.allRemovedRoots.last { $0.record.root == cid }?.record
+            }
+            try Permission.change.check(
+                call.token, name: removed?.options.name ?? "", owner: removed?.owner)
+            try await editor.perform(.restoreRoot(cid), on: cid, by: call.caller) {
                 $0.charges(ofRestoring: cid)
             }
         }
@@ -199,10 +204,10 @@ extension PinsetState {
         pinDocument(of: claim).map(wanted.isMet) ?? false
     }
 
-    /// By CID, the caller's own last removal. Another owner's is undone only to get the root back.
+    /// By CID, the caller's own last removal. An admin undoes another owner's to get the root back.
     fileprivate func claimsToRestore(
         _ target: Resolution, _ wanted: PinParameters, for token: TokenRecord?
-    ) -> [Claim] {
+    ) throws -> [Claim] {
         let removed = claims(addressedBy: target).filter { !$0.isLive }
         guard target.claim == nil else { return removed }
         let isPinned = claims(on: target.root).contains(where: \.isLive)
@@ -211,8 +216,10 @@ extension PinsetState {
                 && Permission.change.isGranted(to: token, on: $0)
                 && (!isPinned || claim($0, meets: wanted))
         }
-        let mayRestoreOthers = !isPinned && token?.isRestricted != true
-        return Claim.lastRemoved(among: own.isEmpty && mayRestoreOthers ? removed : own)
+        guard own.isEmpty, !isPinned else { return Claim.lastRemoved(among: own) }
+        let permitted = removed.filter { Permission.change.isGranted(to: token, on: $0) }
+        if permitted.isEmpty { try PinRoutes.checkVisible(removed, permit: .change, token) }
+        return Claim.lastRemoved(among: permitted)
     }
 
     /// An immediate removal reaches removed claims once no live one is left.

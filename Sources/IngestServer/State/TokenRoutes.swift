@@ -69,10 +69,13 @@ struct TokenRoutes: Sendable {
         token.label = parameters.label
         token.datasets = parameters.datasets.map(NamePattern.init)
         token.sources = parameters.sources
+        let quota = try await driver.read { $0.owner(named: parameters.name)?.quotaByteCount }
         try await driver.perform(.addToken(token))
         // The token may have changed its owner's quota.
         await facts.record()
-        return try await document(ofNew: token, secret: secret)
+        var result = try await document(ofNew: token, secret: secret)
+        if result.quotaBytes == nil { result.liftedQuotaBytes = quota.map { UInt64($0) } }
+        return result
     }
 
     /// Unless the request specifies an expiry, the successor expires when the token would have.

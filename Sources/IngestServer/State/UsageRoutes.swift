@@ -11,7 +11,9 @@ struct UsageRoutes: Sendable {
 
     var routes: [Route] {
         [
-            Route(.get, UsageDocument.path, scopes: [.read, .ingest, .manage]) {
+            Route(
+                .get, UsageDocument.path, scopes: [.read, .ingest, .manage], traits: .filtersByToken
+            ) {
                 try .lines(await usage(for: $0.token))
             }
         ]

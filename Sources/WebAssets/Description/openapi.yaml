@@ -1603,6 +1603,7 @@ paths:
                   owner: {type: string, description: The ID of the owner}
                   label: {type: string}
                   datasets: {type: array, items: {type: string}, description: Omitted for an unrestricted token}
+                  lifted_quota_bytes: {type: integer, description: "The owner's previous quota, if this token removes it"}
         4XX: *failure
         5XX: *unable
   /tokens/{id}:

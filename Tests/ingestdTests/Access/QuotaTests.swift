@@ -97,7 +97,7 @@ import Testing
             }
             #expect(try await team.send(.post, "/pins/\(roots[0])").status == 200)
             #expect(try await team.send(.post, "/pins/\(roots[1])").isOverQuota)
-            #expect(try await other.send(.post, "/pins/\(roots[1])").isOverQuota)
+            #expect(try await other.send(.post, "/pins/\(roots[1])").status == 404)
             #expect(try await api.send(.post, "/pins/\(roots[1])").status == 200)
         }
     }
