@@ -128,10 +128,14 @@ struct RootResolver: Sendable {
     ) -> Problem {
         let problem = Problem(error, resolving: name, owner: owner)
         switch error {
-        case .unknown, .unknownVersion(_, .latest):
+        case .unknown:
             let owned = owner.map { " of owner '\($0.prefix(255))'" } ?? ""
+            // Most names are not meant as a CID, so why they are none would only mislead.
+            let isLikeCID = name.utf8.count >= 32
+            let reason = isLikeCID ? "\(cidError)" : "not a CID"
             return Problem(
-                .badCID, "no pin\(owned) is named '\(name.prefix(255))', and it is \(cidError)")
+                .badCID, "no pin\(owned) is named '\(name.prefix(255))', and it is \(reason)")
+        case .unknownVersion(_, .latest): return Problem(.badCID, problem.message)
         case .severalOwners: return Problem(.conflict, problem.message)
         case .unknownVersion, .needsVersion3: return problem
         }

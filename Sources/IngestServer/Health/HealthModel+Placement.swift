@@ -12,7 +12,7 @@ extension HealthModel {
             : "wait for repair to move them; if it makes no progress, start, extend or remove the peers "
                 + "that are down or full, correct peer.host and peer.zone, or change the allocations "
                 + "with `ingest-cli pin update`"
-        let condition = "outside the allocations or needlessly on a shared host or zone"
+        let condition = "on a shared host or zone, or on a peer that their policy excludes"
         return shardIssue(.misplaced, \.misplaced, condition, remedy: remedy).map { [$0] } ?? []
     }
 
