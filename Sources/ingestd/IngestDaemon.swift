@@ -36,6 +36,9 @@ struct IngestDaemon: AsyncParsableCommand {
             let message = fullMessage(for: error)
             guard exitCode(for: error) == .success, !message.isEmpty else { exit(withError: error) }
             print(help(from: message))
+            if message == Version.text, let warning = BuildKind.warning {
+                FileHandle.standardError.write(Data("warning: \(warning)\n".utf8))
+            }
         }
     }
 
@@ -107,6 +110,7 @@ struct RunCommand: AsyncParsableCommand {
         MemoryBudget.current = configuration.memory
         ProcessTuning.tuneAllocator(for: configuration.memory)
         let log = Logger.daemon(configuration.logLevel, isJSON: configuration.logsJSON)
+        if let warning = BuildKind.warning { log.notice("\(warning)") }
         for warning in configuration.warnings { log.warning("\(warning)") }
         let removal = RemovalMarker(in: configuration.dataDirectory)
         guard try !removal.exists else {

@@ -60,6 +60,7 @@ struct DiskSeamTests {
             "ingest-cli/Support/Progress.swift: guard ioctl(STDERR_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else { return 80 }",
             "ingestd/StateCommand.swift: FileHandle.standardError.write(Data(\"Error: \\(error)\\n\".utf8))",
             "ingestd/CheckConfigCommand.swift: FileHandle.standardError.write(Data(lines.map { $0 + \"\\n\" }.joined().utf8))",
+            "ingestd/IngestDaemon.swift: FileHandle.standardError.write(Data(\"warning: \\(warning)\\n\".utf8))",
             "ingestd/JSONLogHandler.swift: try? FileHandle.standardError.write(contentsOf: Data(line(event, at: .now)))",
         ],
         "the owner and the mode of a file that an offline command has saved": [
