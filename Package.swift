@@ -464,8 +464,8 @@ let package = Package(
         .testTarget(
             name: "ShardStorageTests",
             dependencies: [
-                "Multiformats", "Pinset", "PosixIO", "SeededRandom", "ShardPlanner", "ShardStorage",
-                "Spill", "StorageTestSupport",
+                "AsyncSupport", "Multiformats", "Pinset", "PosixIO", "SeededRandom", "ShardPlanner",
+                "ShardStorage", "Spill", "StorageTestSupport",
                 .product(name: "NIOCore", package: "swift-nio"),
             ], exclude: ["Vectors"]),
         .testTarget(name: "SpillTests", dependencies: ["SeededRandom", "Spill"]),
@@ -487,7 +487,7 @@ let package = Package(
         .testTarget(
             name: "ingestdTests",
             dependencies: [
-                "CZlib", "ImportService", "SeededRandom", "Unpacking",
+                "AsyncSupport", "CZlib", "ImportService", "SeededRandom", "Unpacking",
                 "ClusterCore", "EditService", "EtcdClient", "EtcdSupervisor", "Importer",
                 "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset", "Recovery",
                 "ShardPlanner", "S3Protocol", "S3Server", "ShardReading", "Spill", "UploadService",

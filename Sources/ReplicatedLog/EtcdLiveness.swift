@@ -35,7 +35,7 @@ struct EtcdLiveness: Sendable {
                     try await began(lease)
                     backoff.reset()
                     while try await isRenewed(lease) {
-                        try await Task.sleep(for: .seconds(seconds) / 3)
+                        try await Task.sleep(for: limits.leaseRenewalInterval)
                     }
                 } else {
                     let since = foreignSince ?? .now

@@ -28,6 +28,9 @@ package final class EtcdLog: ClusterLog {
         package var bufferedByteCount = 4 << 20
         /// Keys that one transaction of a trim deletes; etcd allows 128 operations.
         package var trimCount = 100
+        /// Without a renewal for this long, the other peers see a peer as gone.
+        package var leaseSeconds = 10
+        package var leaseRenewalInterval = Duration.seconds(10) / 3
 
         package init() {}
     }
@@ -268,9 +271,6 @@ package final class EtcdLog: ClusterLog {
 
     package var newestKnownIndex: LogIndex { newestKnown.withLock { $0 } }
 
-    /// Seconds without a sign of a peer after which others say that it is gone.
-    private static let leaseSeconds = 10
-
     private var liveness: EtcdLiveness {
         EtcdLiveness(client: client, keys: keys, limits: limits, process: process)
     }
@@ -280,7 +280,7 @@ package final class EtcdLog: ClusterLog {
         began: @escaping @Sendable (UInt64) async throws -> Void
     ) async throws {
         try await liveness
-            .keepAlive(peer, showing: sign, seconds: Self.leaseSeconds, began: began)
+            .keepAlive(peer, showing: sign, seconds: limits.leaseSeconds, began: began)
     }
 
     package func livePeers() async throws(LogError) -> [PeerID: LifeSign]? {

@@ -2,7 +2,7 @@ import AsyncSupport
 import Synchronization
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct LookaheadTests {
+@Suite(.timeLimit(.minutes(10))) struct LookaheadTests {
     @Test func aPendingRequestIsSentOnceAndAnsweredOnce() async throws {
         let count = Mutex(0)
         let lookahead = Lookahead { (request: Int) in

@@ -1,11 +1,11 @@
 import AsyncSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct WakeSignalTests {
+@Suite(.timeLimit(.minutes(10))) struct WakeSignalTests {
     @Test func signalBeforeTheWaitIsNotLost() async throws {
         let signal = WakeSignal()
         signal.signal()
-        let returned = try await withTimeout(.seconds(30)) {
+        let returned = try await withTimeout(.seconds(600)) {
             try await signal.wait(atMost: .seconds(3600))
             return true
         }

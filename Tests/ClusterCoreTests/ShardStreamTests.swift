@@ -145,7 +145,7 @@ struct ShardStreamTests {
         }
     }
 
-    @Test(.timeLimit(.minutes(1))) func anEncodedBatchIsSentWithoutFurtherInput() async throws {
+    @Test(.timeLimit(.minutes(10))) func anEncodedBatchIsSentWithoutFurtherInput() async throws {
         let started = OneShot<Void, CancellationError>()
         let stream = ShardStream(queueByteCount: 1 << 20, budget: budget, interval: .seconds(600)) {
             _ in

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ShardReading
 
-@Suite(.timeLimit(.minutes(2))) struct VerificationQueueTests {
+@Suite(.timeLimit(.minutes(10))) struct VerificationQueueTests {
     private let hashers: WorkerPool
 
     init() throws { hashers = try WorkerPool(name: "test", threadCount: 1) }

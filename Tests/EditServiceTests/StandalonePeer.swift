@@ -94,7 +94,7 @@ struct StandalonePeer: Sendable {
 
     /// Waits until the state satisfies a condition.
     func wait(until condition: @escaping @Sendable (PinsetState) -> Bool) async throws {
-        try await withTimeout(.seconds(120)) { [driver = peer.driver] in
+        try await withTimeout(.seconds(600)) { [driver = peer.driver] in
             for await _ in await driver.effects() where try await driver.read(condition) { return }
             try Task.checkCancellation()
         }

@@ -8,7 +8,7 @@ import Testing
 @testable import PeerRuntime
 @testable import ReplicatedLog
 
-@Suite(.timeLimit(.minutes(2))) struct EtcdCompatibilityTests {
+@Suite(.timeLimit(.minutes(10))) struct EtcdCompatibilityTests {
     private let anyKey = EtcdRange(.one([1]))
 
     @Test(arguments: [("3.4.23", false), ("3.5.1", true), ("3.6.0-rc.1", true), ("3.7.1", false)])

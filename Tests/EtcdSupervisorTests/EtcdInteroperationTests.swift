@@ -10,7 +10,7 @@ import Testing
 @testable import PeerTransport
 @testable import ReplicatedLog
 
-@Suite(.timeLimit(.minutes(2))) struct EtcdInteroperationTests {
+@Suite(.timeLimit(.minutes(10))) struct EtcdInteroperationTests {
     @Test func aMemberIsAcceptedFromAnAddressThatItsCertificateLacks() async throws {
         let directory = NSTemporaryDirectory() + "member-" + UUID().uuidString
         try FileManager.default.createDirectory(

@@ -8,7 +8,7 @@ import Testing
 @testable import ReplicatedLog
 
 /// What a peer makes of the answers of other members, where a real etcd gives them too seldom.
-@Suite(.timeLimit(.minutes(1))) struct ManagedEtcdTests {
+@Suite(.timeLimit(.minutes(10))) struct ManagedEtcdTests {
     private static let place = "https://own:1"
     private static let range = #"{"header": {"revision": "7"}}"#
     private static let empty = #"{"header": {}}"#

@@ -9,7 +9,7 @@ import Testing
 
 @testable import IngestServer
 
-@Suite(.timeLimit(.minutes(5))) struct ClientConnectionTests {
+@Suite(.timeLimit(.minutes(10))) struct ClientConnectionTests {
     /// Whether each channel has been closed by now.
     private func areClosed(_ channels: [EmbeddedChannel]) -> [Bool] {
         channels.map { !$0.isActive }

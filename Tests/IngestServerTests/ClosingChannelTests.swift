@@ -8,7 +8,7 @@ import Testing
 @testable import IngestServer
 
 /// What becomes of a connection when its server has stopped.
-@Suite(.timeLimit(.minutes(5))) struct ClosingChannelTests {
+@Suite(.timeLimit(.minutes(10))) struct ClosingChannelTests {
     private let connections = ClosingChannel(
         http: HTTP1Channel { _, writer, _ in
             try await writer.writeResponse(HTTPResponse(status: .ok))

@@ -85,6 +85,7 @@ extension EtcdLog.Limits {
         limits.proposalTimeout = .seconds(60)
         limits.answerTimeout = .seconds(30)
         limits.questionTimeout = .seconds(30)
+        (limits.leaseSeconds, limits.leaseRenewalInterval) = (3600, .milliseconds(200))
         return limits
     }
 }

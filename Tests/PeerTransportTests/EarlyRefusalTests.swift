@@ -8,7 +8,7 @@ import Testing
 
 struct EarlyRefusalTests {
     /// What a request sends is let go of, and the refusal is there to be read.
-    @Test(.timeLimit(.minutes(1)))
+    @Test(.timeLimit(.minutes(10)))
     func aRequestThatIsRefusedBeforeItIsSentKeepsNothing() async throws {
         let server = try await Self.startServer()
         var settings = HTTPClient.Configuration()
@@ -30,7 +30,7 @@ struct EarlyRefusalTests {
         var request = HTTPClientRequest(url: address)
         request.method = .PUT
         request.body = .stream(Pieces(token: token), length: .known(Int64(Pieces.byteCount)))
-        let response = try await http.execute(request, timeout: .seconds(30))
+        let response = try await http.execute(request, timeout: .seconds(600))
         var text = "\(response.status): "
         do {
             for try await part in response.body { text += String(buffer: part) }

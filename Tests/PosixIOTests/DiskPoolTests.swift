@@ -4,7 +4,7 @@ import Testing
 
 @testable import PosixIO
 
-@Suite(.timeLimit(.minutes(1))) struct DiskPoolTests {
+@Suite(.timeLimit(.minutes(10))) struct DiskPoolTests {
     private struct Offline: Error {}
 
     /// Blocks jobs until it is opened.

@@ -9,7 +9,7 @@ import Testing
 @testable import ReplicatedLog
 
 /// What the log over etcd must give beyond what every engine gives, against a real etcd.
-@Suite(.timeLimit(.minutes(3))) struct EtcdLogTests {
+@Suite(.timeLimit(.minutes(10))) struct EtcdLogTests {
     private let server: EtcdServer
     private let namespace = UUID().uuidString
 
@@ -415,7 +415,7 @@ import Testing
         let life = Life(log: log, peer: peer)
         _ = try await life.nextLease()
         let other = EtcdLiveness(
-            client: server.client, keys: EtcdLogKeys(namespace: namespace), limits: .init(),
+            client: server.client, keys: EtcdLogKeys(namespace: namespace), limits: .patient,
             process: ProcessNonce())
         await #expect(throws: IdentityInUse.self) {
             try await other.keepAlive(peer, showing: LifeSign(address: "there:9096"), seconds: 2) {

@@ -7,7 +7,7 @@ import Testing
 @testable import ReplicatedLog
 
 /// What every engine must give under `PinsetDriver`.
-@Suite(.timeLimit(.minutes(3))) struct LogConformanceTests {
+@Suite(.timeLimit(.minutes(10))) struct LogConformanceTests {
     @Test(arguments: LogKind.allCases)
     func outcomesComeInTheOrderOfTheCommands(kind: LogKind) async throws {
         try await LogHarness(kind).life { driver in

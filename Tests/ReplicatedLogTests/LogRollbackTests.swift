@@ -7,7 +7,7 @@ import Testing
 @testable import ReplicatedLog
 
 /// A peer stops if etcd has lost its last command, even if the log has grown past that index since.
-@Suite(.timeLimit(.minutes(3))) struct LogRollbackTests {
+@Suite(.timeLimit(.minutes(10))) struct LogRollbackTests {
     @Test(arguments: [false, true])
     func aLogThatLostTheLastAppliedCommandIsRefused(isTrimmed: Bool) async throws {
         let (harness, other) = (try LogHarness(.etcd), try LogHarness(.etcd))

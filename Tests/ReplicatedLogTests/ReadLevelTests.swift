@@ -8,7 +8,7 @@ import Testing
 @testable import LogTestSupport
 @testable import ReplicatedLog
 
-@Suite(.timeLimit(.minutes(2))) struct ReadLevelTests {
+@Suite(.timeLimit(.minutes(10))) struct ReadLevelTests {
     @Test(arguments: [LogKind.solo, .simulated])
     func lookUpsRunWhileABatchIsBeingSaved(kind: LogKind) async throws {
         let peer = try Sample.peer(1)

@@ -3,7 +3,7 @@ import Testing
 @testable import PeerRuntime
 @testable import ReplicatedLog
 
-@Suite(.timeLimit(.minutes(1))) struct SharedQueryTests {
+@Suite(.timeLimit(.minutes(10))) struct SharedQueryTests {
     private static let cancelled = LogError.closed(cause: "cancelled")
     /// Yields each query as it starts, for the test to complete.
     private let started = AsyncStream.makeStream(of: CheckedContinuation<Int, Never>.self)

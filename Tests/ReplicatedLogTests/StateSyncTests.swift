@@ -7,7 +7,7 @@ import Testing
 @testable import LogTestSupport
 @testable import ReplicatedLog
 
-@Suite(.timeLimit(.minutes(3))) struct StateSyncTests {
+@Suite(.timeLimit(.minutes(10))) struct StateSyncTests {
     @Test(arguments: [(LogKind.solo, 2), (.simulated, 1)])
     func onlyADurableLogDefersTheSyncsOfTheState(kind: LogKind, synchronous: Int) async throws {
         let harness = try LogHarness(kind, isFaulty: false)

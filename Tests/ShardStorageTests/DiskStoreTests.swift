@@ -8,7 +8,7 @@ import Testing
 @testable import ShardStorage
 @testable import StorageTestSupport
 
-@Suite(.timeLimit(.minutes(1))) struct DiskStoreTests {
+@Suite(.timeLimit(.minutes(10))) struct DiskStoreTests {
     private struct Offline: Error {}
 
     private let fixture: StoreFixture

@@ -1,3 +1,4 @@
+import AsyncSupport
 import Foundation
 import Multiformats
 import PosixIO
@@ -31,9 +32,9 @@ struct RootMirrorsTests {
 
     private func path(_ disk: Int) -> String { disks[disk].fixture.directory }
 
-    private mutating func restart(writeTimeout: Duration = .seconds(600)) throws {
+    private mutating func restart(sleep: @escaping Sleep = systemSleep) throws {
         var delays = RootMirrors.Delays()
-        (delays.write, delays.follow) = (writeTimeout, .zero)
+        (delays.write, delays.follow, delays.sleep) = (.seconds(600), .zero, sleep)
         roots = try RootRecords(
             dataDirectory: data.directory, workers: data.workers,
             disks: { [table] in table.mirrorTargets }, delays: delays)
@@ -177,7 +178,10 @@ struct RootMirrorsTests {
         hung.submit { gate.wait() }
         defer { gate.signal() }
         try bringOnline(0, workers: hung)
-        try restart(writeTimeout: .milliseconds(500))
+        // The timeout elapses once the other disks have finished.
+        try restart { [pools = disks.map(\.fixture.workers)] _ in
+            while !pools.allSatisfy(\.isIdle) { try await Task.sleep(for: .milliseconds(1)) }
+        }
         try await write(1)
         #expect(try mirrored[0].isEmpty)
         #expect(try numbers(in: data.directory) == [1])

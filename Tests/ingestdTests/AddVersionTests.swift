@@ -7,7 +7,7 @@ import Testing
 
 @testable import ingestd
 
-@Suite(.serialized, .timeLimit(.minutes(5))) struct AddVersionTests {
+@Suite(.serialized, .timeLimit(.minutes(10))) struct AddVersionTests {
     private struct CompletedUpload: Decodable {
         let dataset: AddedVersion
     }

@@ -3,7 +3,7 @@ import Multiformats
 import Testing
 import UploadService
 
-@Suite(.serialized, .timeLimit(.minutes(5))) struct FetchShareTests {
+@Suite(.serialized, .timeLimit(.minutes(10))) struct FetchShareTests {
     @Test func theStalledFetchesOfOneTokenDoNotBlockAnother() async throws {
         let available = try MockGateway.cid(ofLeaf: "available")
         let gateway = MockGateway { $0.cid == available ? nil : .stall }

@@ -1,3 +1,4 @@
+import AsyncSupport
 import Foundation
 import IngestAPI
 import Multiformats
@@ -8,15 +9,19 @@ import Testing
 @testable import IngestServer
 @testable import UploadService
 
-@Suite(.timeLimit(.minutes(2))) struct GatewayFetchTests {
+@Suite(.timeLimit(.minutes(10))) struct GatewayFetchTests {
     /// Fetches a DAG and returns the number of its blocks.
-    private func fetch(_ root: CID, from gateway: any Gateway, timeout: Duration = .seconds(30))
+    private func fetch(
+        _ root: CID, from gateway: any Gateway,
+        sleep: @escaping Sleep = { _ in try await Task.sleep(for: .seconds(3600)) }
+    )
         async throws -> Int
     {
         let progress = FetchProgress()
         let archive = FetchedArchive(
             root: root, offset: 0, walk: FetchWalk(root: root, scratch: MemoryScratch(), base: nil),
-            sources: FetchSources([gateway], local: nil, timeout: timeout) { _ in },
+            sources: FetchSources(
+                [gateway], local: nil, timeout: .seconds(3600), sleep: sleep, reportRetry: { _ in }),
             progress: progress)
         while try await archive.next() != nil {}
         return progress.value.withLock { $0.blockCount }
@@ -65,7 +70,11 @@ import Testing
     @Test func aCARTimeoutFallsBackToRawBlocks() async throws {
         let gateway = MockGateway { $0.asArchive ? .stall : nil }
         let root = try Self.addTree(to: gateway)
-        #expect(try await fetch(root, from: gateway, timeout: .seconds(2)) == 34)
+        // Only the stalled request times out.
+        let count = try await fetch(root, from: gateway) { _ in
+            while !gateway.isStalled { try await Task.sleep(for: .milliseconds(1)) }
+        }
+        #expect(count == 34)
         #expect(gateway.requests.count(where: \.asArchive) == 1)
     }
 
@@ -78,7 +87,7 @@ import Testing
         let gateway = MockGateway { _ in .status(status, retryAfter: header.map { .seconds($0) }) }
         let root = try Self.addTree(to: gateway)
         let blocks = GatewayBlocks(
-            ThrottledGateway(gateway) { clock.now.withLock { $0 } }, timeout: .seconds(30))
+            ThrottledGateway(gateway) { clock.now.withLock { $0 } }, timeout: .seconds(3600))
         for (elapsed, requestCount) in [(0, 1), (seconds - 1, 1), (1, 2)] {
             clock.now.withLock { $0 += .seconds(elapsed) }
             let error = await #expect(throws: (any Error).self) { try await blocks.block(root) }

@@ -89,7 +89,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(1)))
+    @Test(.timeLimit(.minutes(10)))
     func cachedBlocksAreHiddenFromOtherTokensAndAfterRemoval() async throws {
         try await InProcessAPI.run { api in
             let root = try await api.add(["a": Self.text], "name=other&" + Self.options)

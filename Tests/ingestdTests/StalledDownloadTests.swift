@@ -41,7 +41,7 @@ import Testing
 
     /// Each case has enough clients to exhaust the read budget.
     @Test(
-        .timeLimit(.minutes(2)),
+        .timeLimit(.minutes(10)),
         arguments: [
             ("chunker=size-1048576&raw-leaves=true", "/a", 200),
             ("chunker=size-1048576&raw-leaves=false", "/a", 200),

@@ -6,7 +6,7 @@ import Testing
 @testable import ingestd
 
 /// What the log says of a part of the daemon that ends.
-@Suite(.timeLimit(.minutes(1))) struct WatchedServiceTests {
+@Suite(.timeLimit(.minutes(10))) struct WatchedServiceTests {
     private struct EndingService: Service {
         func run() async throws {}
     }

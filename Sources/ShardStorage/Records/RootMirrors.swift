@@ -26,6 +26,7 @@ package final class RootMirrors: Sendable {
     package struct Delays: Sendable {
         /// The longest wait of a writer for one disk.
         var write = Duration.seconds(10)
+        var sleep: Sleep = systemSleep
         /// Before a disk is used again after an error, and before an offline mirror is replaced
         /// without a writer that needs it.
         var retry = Duration.seconds(30)
@@ -384,7 +385,7 @@ package final class RootMirrors: Sendable {
             )
         }
         // One timer serves all disks. Afterwards each job has a result, which is examined below.
-        _ = try? await withTimeout(delays.write) {
+        _ = try? await withTimeout(delays.write, sleep: delays.sleep) {
             for job in jobs { try? await job.result.value(ifCancelled: SlowMirror(path: job.path)) }
         }
         var succeeded: Set<PeerID> = []

@@ -24,10 +24,10 @@ final class FetchSources {
     ///   - timeout: How long temporary failures are retried for one block.
     init(
         _ gateways: [any Gateway], local: BlockReader?, timeout: Duration,
-        reportRetry: @escaping @Sendable (String) -> Void
+        sleep: @escaping Sleep = systemSleep, reportRetry: @escaping @Sendable (String) -> Void
     ) {
         self.gateways = gateways.map {
-            GatewayBlocks($0, timeout: min(timeout, Self.attemptTimeout))
+            GatewayBlocks($0, timeout: min(timeout, Self.attemptTimeout), sleep: sleep)
         }
         self.local = local
         self.timeout = timeout

@@ -35,6 +35,7 @@ final class GatewayBlocks: @unchecked Sendable {
 
     let gateway: any Gateway
     private let timeout: Duration
+    private let sleep: Sleep
     private let verifier = BlockVerifier()
     /// A body stays in its connection until it is read, so flow control bounds the memory.
     private let lookahead: Lookahead<Request, GatewayResponse>
@@ -47,7 +48,8 @@ final class GatewayBlocks: @unchecked Sendable {
     private(set) var needsPrefetch = false
 
     /// - Parameter timeout: The longest wait for one block in one response.
-    init(_ gateway: any Gateway, timeout: Duration) {
+    init(_ gateway: any Gateway, timeout: Duration, sleep: @escaping Sleep = systemSleep) {
+        self.sleep = sleep
         self.gateway = gateway
         self.timeout = timeout
         lookahead = Lookahead { try await gateway.get($0.cid, asArchive: $0.asArchive) }
@@ -119,7 +121,7 @@ final class GatewayBlocks: @unchecked Sendable {
     private func limited(_ body: @escaping @Sendable () async throws -> [UInt8]) async throws
         -> [UInt8]
     {
-        guard let block = try await withTimeout(timeout, body) else {
+        guard let block = try await withTimeout(timeout, sleep: sleep, body) else {
             throw Outage(description: "timed out after \(timeout)", isTimeout: true)
         }
         return block

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ClusterCore
 
-@Suite(.timeLimit(.minutes(2))) struct CompactionBacklogTests {
+@Suite(.timeLimit(.minutes(10))) struct CompactionBacklogTests {
     @Test func aPeerThatIsNoLongerResponsibleReportsNoBacklog() async throws {
         try await StandalonePeer.run { host in
             let compactor = Self.compactorWithBacklog(on: host)

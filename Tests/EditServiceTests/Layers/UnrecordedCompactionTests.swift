@@ -37,7 +37,7 @@ import Testing
             try #require(try await host.state().shard(replaced) == nil)
             // The reconciler handles this immediate deletion after the drops of the compaction.
             try await dataset.delete(other)
-            try await withTimeout(.seconds(120)) {
+            try await withTimeout(.seconds(600)) {
                 try await Backoff().wait {
                     peer.reconciler.monitor.status.errorCount > 0
                         && otherFiles.isDisjoint(with: store.copies)

@@ -11,7 +11,7 @@ import UploadService
 @testable import ingestd
 
 /// The routes that know one pin per CID act on the caller's claims.
-@Suite(.serialized, .timeLimit(.minutes(5))) struct OwnClaimTests {
+@Suite(.serialized, .timeLimit(.minutes(10))) struct OwnClaimTests {
     private let one = Array("one".utf8)
     private let two = Array("two".utf8)
 

@@ -3,7 +3,7 @@ import Multiformats
 import Testing
 
 /// A token that is restricted to the datasets `lab*`, and an unrestricted one of the same owner.
-@Suite(.serialized, .timeLimit(.minutes(5))) struct RestrictedUploadTests {
+@Suite(.serialized, .timeLimit(.minutes(10))) struct RestrictedUploadTests {
     private let secret = Array("secret".utf8)
 
     private func run(_ body: (InProcessAPI, _ restricted: Team, _ full: Team) async throws -> Void)

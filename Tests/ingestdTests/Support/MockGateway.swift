@@ -23,6 +23,9 @@ final class MockGateway: Gateway {
     private let fault: @Sendable (Request) -> Fault?
     private let blocks = Mutex<[CID: (bytes: [UInt8], links: [CID])]>([:])
     private let received = Mutex<[Request]>([])
+    private let stalledCount = Atomic(0)
+
+    var isStalled: Bool { stalledCount.load(ordering: .acquiring) > 0 }
 
     init(fault: @escaping @Sendable (Request) -> Fault? = { _ in nil }) {
         self.fault = fault
@@ -55,7 +58,10 @@ final class MockGateway: Gateway {
         switch fault(request) {
         case .status(let status, let delay): return Self.response(status, retryAfter: delay)
         case .truncate(let count): found = Array(found.prefix(count))
-        case .stall: try await Task.sleep(for: .seconds(3600))
+        case .stall:
+            stalledCount.add(1, ordering: .releasing)
+            defer { stalledCount.subtract(1, ordering: .releasing) }
+            try await Task.sleep(for: .seconds(3600))
         case .waitFor(let other):
             while !requests.contains(where: { $0.cid == other }) {
                 try await Task.sleep(for: .milliseconds(1))
