@@ -342,10 +342,10 @@ let package = Package(
         .testTarget(
             name: "EditServiceTests",
             dependencies: [
-                "AsyncSupport", "ClusterCore", "DatasetEditing", "EditService", "ImportPipeline",
-                "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "Pinset", "PosixIO",
-                "ReplicatedLog", "SeededRandom", "ShardPlanner", "ShardReading", "ShardStorage",
-                "Spill",
+                "AsyncSupport", "ClusterCore", "DatasetEditing", "DatasetIndex", "EditService",
+                "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "Pinset",
+                "PosixIO", "ReplicatedLog", "SeededRandom", "ShardPlanner", "ShardReading",
+                "ShardStorage", "Spill",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),

@@ -8,6 +8,11 @@ extension OracleCluster {
             try check(state.claim(id), against: version, named: "claim \(id.rawValue)")
         }
         try checkWrites()
+        // Without its index, reading one file of a layer scans all of its shards.
+        for (layer, file) in model.indexes.sorted(by: { $0.key < $1.key })
+        where state.hasCommittedLayer(layer) && disks.contains(where: { $0.files[file] != nil }) {
+            try expect(hasIndex(layer), "layer \(layer) has lost its index")
+        }
         let ends = try disks.flatMap { $0.facts.all(.token) }.map(TokenEnd.init)
         for digest in model.revoked {
             try expect(ends.contains(TokenEnd(digest: digest, end: .zero)), "a revocation is lost")
@@ -43,7 +48,9 @@ extension OracleCluster {
                 "\(name) is locked and has lost redundancy")
         }
         guard let claim, last.fate != .deleted else { return }
-        try expect(claim.root == version.root && isReadable(claim), "\(name) is unreadable")
+        try expect(
+            claim.root == version.root && isReadable(claim, besidesLosses: true),
+            "\(name) is unreadable")
         if wasDeleted { return }
         try expect(
             claim.options.policy.replicationMax >= version.replicaCount,
@@ -71,7 +78,9 @@ extension OracleCluster {
         for write in state.allDrafts.flatMap(\.writes) {
             let isEnded = model.contents[write.run]?.allSatisfy(model.ended.contains) == true
             try expect(!isEnded, "write \(write.sequence) had ended and has returned")
-            try expect(isReadable([write.id]), "write \(write.sequence) is unreadable")
+            try expect(
+                isReadable([write.id], besidesLosses: true), "write \(write.sequence) is unreadable"
+            )
         }
     }
 

@@ -8,6 +8,7 @@ extension OracleCluster {
         [
             ("disk fails", 3, { try $0.takeDiskOffline() }),
             ("disk returns", 4, { try $0.returnDisk() }),
+            ("lose a shard", 2, { $0.loseShard() }),
             ("backup", 5, { $0.backups.append($0.state) }),
             ("finish", 6, { try $0.finishRecovery() }),
         ]
@@ -21,6 +22,17 @@ extension OracleCluster {
         filled.remove(disks[index].id)
         try require(
             .disk(.setFault(disks[index].id, by: directory.id, DiskFailure(.missing, detail: ""))))
+    }
+
+    /// A loss beyond the redundancy, which no recovery undoes and none may extend.
+    private mutating func loseShard() {
+        guard let shard = pick(state.shards(limit: .max)) else { return }
+        let cid = shard.description.cid
+        model.lost.insert(cid)
+        for index in disks.indices { disks[index].files[cid] = nil }
+        for copy in shard.copies {
+            apply(.markDamaged(copy.peer, shard: cid, generation: copy.generation))
+        }
     }
 
     private mutating func returnDisk() throws {
@@ -45,8 +57,8 @@ extension OracleCluster {
     /// have everything, because the files that it does not list may be deleted.
     private mutating func finishRecovery() throws {
         guard isPending, findingCount == 0, online.count == disks.count,
-            allClaims.allSatisfy({ $0.isErased || isReadable($0) }),
-            isReadable(state.allDrafts.flatMap(\.writes).map(\.id))
+            allClaims.allSatisfy({ $0.isErased || isReadable($0, besidesLosses: true) }),
+            isReadable(state.allDrafts.flatMap(\.writes).map(\.id), besidesLosses: true)
         else { return }
         try checkGuarantees()
         try require(.noteRecoveryFinish)

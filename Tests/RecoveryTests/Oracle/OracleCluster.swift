@@ -103,15 +103,32 @@ struct OracleCluster {
         if let refusal = apply(command) { throw OracleFailure("\(command): \(refusal)") }
     }
 
-    /// Opens an upload and stores its only shard; `nil` if the state refuses it.
+    /// Opens an upload and stores its only shard and its index; `nil` if the state refuses it.
     mutating func upload(_ options: UploadOptions, shards reused: [CID] = []) throws -> UploadID? {
         let id = makeID()
         guard apply(.openUpload(id, options)) == nil else { return nil }
-        guard reused.isEmpty else {
-            return apply(.reuseShards(id, from: 0, shards: reused)) == nil ? id : abort(id)
-        }
+        let isStored =
+            try reused.isEmpty
+            ? storeShard(of: id) != nil : apply(.reuseShards(id, from: 0, shards: reused)) == nil
+        return try isStored && storeIndex(of: id, options.policy.forIndex) ? id : abort(id)
+    }
+
+    private mutating func storeIndex(of layer: UploadID, _ policy: AllocationPolicy) throws -> Bool
+    {
+        let id = makeID()
+        var options = UploadOptions(
+            name: "", policy: policy, shardLimitByteCount: nil, coordinator: directory.id)
+        options.purpose = .index
+        guard apply(.openUpload(id, options)) == nil else { return false }
+        guard let file = try storeShard(of: id) else { return abort(id) != nil }
+        try require(.attachIndex(id, layout: layer, shardCount: 1, descriptor: []))
+        model.indexes[layer] = file
+        return true
+    }
+
+    private mutating func storeShard(of id: UploadID) throws -> CID? {
         apply(.reserveShard(id, number: 0, byteCount: 50))
-        guard let reservation = state.reservation(id, number: 0) else { return abort(id) }
+        guard let reservation = state.reservation(id, number: 0) else { return nil }
         let shard = ShardDescription(
             cid: try makeCID(), blockCount: 1, payloadByteCount: 5, fileByteCount: 50, depth: 1)
         var receipts: [Receipt] = []
@@ -123,7 +140,7 @@ struct OracleCluster {
                     fileByteCount: 50))
         }
         try require(.sealShard(id, number: 0, shard, receipts: receipts))
-        return id
+        return shard.cid
     }
 
     @discardableResult
@@ -133,22 +150,34 @@ struct OracleCluster {
     }
 
     /// Whether an online disk has each shard of these layouts, stacks or layers.
-    func isReadable(_ ids: [UploadID]) -> Bool {
+    ///
+    /// - Parameter besidesLosses: A shard that was lost on every disk counts if the layer's index is
+    ///   readable, through which the files in its other shards can still be saved.
+    func isReadable(_ ids: [UploadID], besidesLosses: Bool = false) -> Bool {
         ids.flatMap { state.holder($0)?.layers ?? [$0] }.allSatisfy { layer in
             let shards = state.shardCIDs(ofUpload: layer)
             return !shards.isEmpty
-                && shards.allSatisfy { cid in
-                    disks.contains {
-                        $0.isOnline && $0.files[cid] != nil
-                            && state.shard(cid)?.copy(on: $0.id) != nil
-                    }
+                && shards.allSatisfy {
+                    isOnline($0) || besidesLosses && model.lost.contains($0) && hasIndex(layer)
                 }
         }
     }
 
-    func isReadable(_ claim: Claim) -> Bool {
-        state.storedRoot(claim.root).map { isReadable([$0.upload] + claim.attributeLayers) }
-            ?? false
+    func isReadable(_ claim: Claim, besidesLosses: Bool = false) -> Bool {
+        state.storedRoot(claim.root).map {
+            isReadable([$0.upload] + claim.attributeLayers, besidesLosses: besidesLosses)
+        } ?? false
+    }
+
+    func hasIndex(_ layer: UploadID) -> Bool {
+        guard let file = model.indexes[layer] else { return false }
+        return state.recordedIndex(of: layer)?.files.map(\.cid) == [file] && isOnline(file)
+    }
+
+    private func isOnline(_ cid: CID) -> Bool {
+        disks.contains {
+            $0.isOnline && $0.files[cid] != nil && state.shard(cid)?.copy(on: $0.id) != nil
+        }
     }
 
     // MARK: What the daemon writes and deletes

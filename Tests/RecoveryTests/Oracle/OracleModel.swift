@@ -21,6 +21,10 @@ struct OracleModel {
     var contents: [CID: [CID]] = [:]
     /// The writes that were committed or discarded.
     var ended: Set<CID> = []
+    /// The index file of each layer.
+    var indexes: [UploadID: CID] = [:]
+    /// The shards that were destroyed on every disk.
+    var lost: Set<CID> = []
     var revoked: [[UInt8]] = []
     var quota: Int?
     /// The datasets whose retention a recovery has turned off, as its report says.
