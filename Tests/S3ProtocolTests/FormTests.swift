@@ -26,6 +26,13 @@ struct FormTests {
         return (try #require(decoder.form), content.lossyText)
     }
 
+    @Test func aFormWithoutAChosenFileIsRefused() throws {
+        let empty = String(decoding: body([("key", "k"), ("file", "")]), as: UTF8.self)
+        #expect(try decode(Array(empty.utf8)).1 == "")
+        let unchosen = empty.replacing("C:\\d\\f.txt", with: "")
+        #expect(throws: S3Error.self) { try decode(Array(unchosen.utf8)) }
+    }
+
     private func check(_ conditions: String, _ fields: [String: String] = [:]) throws
         -> ClosedRange<Int>
     {

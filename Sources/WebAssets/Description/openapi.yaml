@@ -485,9 +485,10 @@ paths:
       summary: Remove a version by name, or the claims on a root by CID.
       description: >-
         By CID an admin removes all claims, and a manage token those of its owner. The X-Pin-Claims response header
-        has their number. A root and its shards are deleted with the last claim.
+        has their number, and the field claims lists them. A root and its shards are deleted with the last claim.
       security: [{token: [manage]}]
-      parameters: [{name: keep-for, in: query, description: 'How long the root can still be restored, e.g. 24h', schema: {type: string}}]
+      parameters:
+        - &keepFor {name: keep-for, in: query, description: 'How long the removal can be undone, e.g. 24h, or none to delete immediately. Default: the setting api.keep-for, or else none', schema: {type: string}}
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
   /removed-pins/{cid}:
     parameters: *cid
@@ -521,6 +522,17 @@ paths:
       summary: Get a pin and its allocated peers.
       security: [{token: [read]}]
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
+  /allocations/{cid}/claims:
+    parameters: *cid
+    get:
+      tags: [pins]
+      operationId: claims
+      summary: List the versions and plain pins with a root, or preview a removal.
+      description: One Claim on each line, including removed ones. A token gets only those that it may see.
+      security: [{token: [read, manage]}]
+      parameters:
+        - {name: removal, in: query, description: 'Lists only what a removal would take: DELETE /pins with an undo window, without one, or DELETE /removed-pins', schema: {enum: [undoable, immediate, removed]}}
+      responses: {"200": *lines, 4XX: *failure, 5XX: *unable}
   /pinning/pins:
     get:
       tags: [pins]
@@ -812,7 +824,7 @@ paths:
       summary: Remove a dataset with all its versions.
       security: [{token: [manage]}]
       parameters:
-        - &keepFor {name: keep-for, in: query, description: 'How long the removal can be undone, e.g. 24h. Without it the deletion is immediate', schema: {type: string}}
+        - *keepFor
       responses:
         "200": &catalogVersions
           description: One CatalogVersion per line, newest first.
@@ -1503,6 +1515,7 @@ paths:
                 properties:
                   finished: {type: array, items: {type: string}}
                   unreachable: {type: array, items: {type: string}}
+                  unseen: {type: array, items: {type: string}, description: The disks that the recovery has not seen.}
         4XX: *failure
         5XX: *unable
   /audit:
@@ -2000,6 +2013,16 @@ components:
         shard_size: {type: integer}
         expire_at: {type: string}
         metadata: {type: object, additionalProperties: {type: string}}
+        claims: {type: array, items: {$ref: '#/components/schemas/Claim'}, description: Only in the response to a removal.}
+    Claim:
+      type: object
+      required: [name, tags]
+      properties:
+        name: {type: string}
+        version: {type: integer, description: Absent for a plain pin.}
+        tags: {type: array, items: {type: string}}
+        owner: {type: string}
+        removed_until: {type: string, format: date-time, description: Absent unless the claim is removed and can be restored.}
     Health: {enum: [healthy, degraded, unavailable]}
     HealthReport:
       type: object

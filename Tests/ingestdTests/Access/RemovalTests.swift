@@ -1,0 +1,100 @@
+import IngestAPI
+import Testing
+
+@testable import ingestd
+
+/// What a removal takes, how long it can be undone, and who may undo it.
+struct RemovalTests {
+    private func references(_ claims: [ClaimDocument]?) -> Set<String> {
+        Set((claims ?? []).map { "\($0.name)@\($0.version ?? 0)" })
+    }
+
+    @Test func aRemovalByCIDAndItsPreviewNameEveryVersion() async throws {
+        try await InProcessAPI.run { api in
+            let root = try await api.add(["f": "1"], "name=thesis")
+            for name in ["scratch", "old"] { _ = try await api.add(["f": "1"], "name=\(name)") }
+            try await api.perform(.delete, "/catalog/old?keep-for=1h")
+            func listed(_ query: String) async throws -> Set<String> {
+                references(
+                    try await api.send(.get, "/allocations/\(root)/claims" + query)
+                        .lines(ClaimDocument.self))
+            }
+            #expect(try await listed("") == ["thesis@1", "scratch@1", "old@1"])
+            #expect(try await listed("?removal=removed") == ["old@1"])
+            let preview = try await listed("?removal=immediate")
+            #expect(preview == ["thesis@1", "scratch@1"])
+            let removed = try await api.send(.delete, "/pins/\(root)").json(PinDocument.self)
+            #expect(references(removed.claims) == preview)
+        }
+    }
+
+    @Test func aTokenSeesAndPreviewsOnlyItsOwnClaims() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, scopes: "ingest,manage")
+            let root = try await team.add(["f": "1"], "name=own")
+            _ = try await api.add(["f": "1"], "name=other")
+            for query in ["", "?removal=undoable"] {
+                let reply = try await team.send(.get, "/allocations/\(root)/claims" + query)
+                #expect(references(try reply.lines(ClaimDocument.self)) == ["own@1"])
+            }
+        }
+    }
+
+    @Test(arguments: [
+        "DELETE /catalog/d?", "DELETE /catalog/d/versions/1?", "DELETE /pins/d@1?",
+        "POST /catalog/d/prune?keep-last=1&",
+    ])
+    func theSettingGivesEveryRemovalAWindow(request: String) async throws {
+        let words = request.split(separator: " ").map(String.init)
+        for (setting, query, isRestorable) in [
+            ("''", "", false), ("24h", "", true), ("24h", "keep-for=none", false),
+        ] {
+            try await InProcessAPI.run(settings: "api:\n  keep-for: \(setting)\n") { api in
+                for content in ["1", "2"] { _ = try await api.add(["f": content], "name=d") }
+                let target = query.isEmpty ? String(words[1].dropLast()) : words[1] + query
+                try await api.perform(words[0] == "POST" ? .post : .delete, target)
+                let restored = try await api.send(.post, "/catalog/d/versions/1/restore")
+                #expect((restored.status == 200) == isRestorable, "\(setting) \(query)")
+            }
+        }
+    }
+
+    @Test func onlyItsOwnerOrAnAdminRestoresARemovedClaim() async throws {
+        try await InProcessAPI.run { api in
+            let owner = try await Team(api, scopes: "ingest,manage")
+            let root = try await owner.store([1], "name=withdrawn")
+            #expect(try await owner.send(.delete, "/catalog/withdrawn?keep-for=1h").status == 200)
+            for (scopes, status) in [("read,ingest,manage", 403), ("ingest", 404)] {
+                let stranger = try await Team(api, scopes: scopes)
+                #expect(try await stranger.send(.post, "/pins/\(root)").status == status)
+            }
+            #expect(try await api.references(to: root) == [])
+            try await api.perform(.post, "/pins/\(root)")
+            #expect(try await api.references(to: root) == ["withdrawn@1"])
+        }
+    }
+
+    @Test func aRestrictedTokenSeesTheUsageOfItsOwner() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(
+                api, query: "scopes=ingest&name=lab&dataset=lab-*&quota=9000000")
+            _ = try await team.store([1], "name=lab-raw")
+            _ = try await api.add(["f": "1"], "name=other")
+            let usage = try await team.send(.get, "/usage").lines(UsageDocument.self)
+            #expect(usage.map(\.name) == ["lab"] && usage.map(\.quotaBytes) == [9_000_000])
+        }
+    }
+
+    @Test func aReplacementTokenKeepsTheQuotaOrSaysThatItIsLifted() async throws {
+        try await InProcessAPI.run { api in
+            func add(_ query: String = "") async throws -> TokenDocument {
+                try await api.send(.post, "/tokens?scopes=ingest&name=lab" + query)
+                    .json(TokenDocument.self)
+            }
+            let (first, second) = (try await add("&quota=9000000"), try await add())
+            #expect(second.quotaBytes == 9_000_000 && second.liftedQuotaBytes == nil)
+            for token in [first, second] { _ = try await api.send(.delete, "/tokens/\(token.id)") }
+            #expect(try await add().liftedQuotaBytes == 9_000_000)
+        }
+    }
+}
