@@ -33,8 +33,8 @@ struct IndexRecovery {
         }
     }
 
-    /// - Parameter expectsLateDisks: An index without any file is attached too, so that these
-    ///   disks can add its files.
+    /// - Parameter expectsLateDisks: An index without any file is attached too, so that a disk
+    ///   which turns up later can add its files.
     func attach(in state: inout PinsetState, from inventory: DiskInventory, expectsLateDisks: Bool)
         throws
     {

@@ -15,10 +15,13 @@ struct RecordMerge {
     private(set) var conflicts: [RecoveryConflict] = []
 
     private let copies: CatalogCopies
-    private let strength: ([UploadID]) -> Int
+    private let strength: ([UploadID]) -> LayoutStrength
 
-    /// - Parameter strength: Of these layers together; negative if one of them has no record.
-    init(_ copies: CatalogCopies, at time: LogTime, strength: @escaping ([UploadID]) -> Int) {
+    /// - Parameter strength: Of these layers together.
+    init(
+        _ copies: CatalogCopies, at time: LogTime,
+        strength: @escaping ([UploadID]) -> LayoutStrength
+    ) {
         (self.copies, self.strength) = (copies, strength)
         owners = copies.owners.values.sorted {
             ($0.position, $0.value.id) > ($1.position, $1.value.id)
@@ -123,14 +126,14 @@ struct RecordMerge {
     /// Layouts are alternatives. The daemon releases the others once it has verified the first.
     private func bestPin(of root: CID) -> SavedPin? {
         let ranked = copies.lineage.ranked(copies.pins[root] ?? []) { pin in
-            pin.record.layouts.map { strength($0.shardLists) }.max() ?? 0
+            pin.record.layouts.map { strength($0.shardLists) }.max() ?? .unreadable
         }
         guard var pin = ranked.first?.value else { return nil }
         var layouts = pin.record.layouts
         for layout in ranked.dropFirst().filter(\.isCurrent).flatMap(\.value.record.layouts) {
             if let index = layouts.firstIndex(where: { $0.upload == layout.upload }) {
                 layouts[index].keepers = Set(layouts[index].keepers + layout.keepers).sorted()
-            } else if strength(layout.shardLists) > 0 || !layout.keepers.isEmpty {
+            } else if strength(layout.shardLists).isComplete || !layout.keepers.isEmpty {
                 layouts.append(layout)
             }
         }

@@ -53,15 +53,25 @@ struct RecordedHistory {
             trusted: facts.trustedTime)
     }
 
-    /// Returns the strength of the weakest shard of some layers, and -1 if one has no record.
-    func strength(in inventory: DiskInventory) -> ([UploadID]) -> Int {
-        var strengths: [UploadID: Int] = [:]
+    /// Returns the strength of the weakest of some layers.
+    func strength(in inventory: DiskInventory) -> ([UploadID]) -> LayoutStrength {
+        var strengths: [UploadID: LayoutStrength] = [:]
         for file in records.lazy.map(\.file) where !file.shards.isEmpty {
-            strengths[file.upload] = file.shards.lazy.map {
-                inventory.strengths[$0.description.cid] ?? 0
-            }.min()
+            let shards = file.shards.map(\.description)
+            if let count = shards.map({ inventory.strengths[$0.cid] ?? 0 }).min(), count > 0 {
+                strengths[file.upload] = .complete(holderCount: count)
+                continue
+            }
+            // The shards of a deleted layer may remain in others, but its index does not.
+            let remains = (file.index?.files ?? shards).contains {
+                inventory.strengths[$0.cid] != nil
+            }
+            strengths[file.upload] = max(
+                strengths[file.upload] ?? .unreadable, remains ? .damaged : .unreadable)
         }
-        return { [strengths] layers in layers.map { strengths[$0] ?? -1 }.min() ?? 1 }
+        return { [strengths] layers in
+            layers.map { strengths[$0] ?? .unrecorded }.min() ?? .complete(holderCount: 1)
+        }
     }
 
     /// What a state that is rebuilt from this history has of each epoch.

@@ -72,7 +72,7 @@ package struct StateRebuild {
             try IndexRecovery(
                 records: records.map(\.file) + recovery.files.values,
                 parts: surveys.flatMap(\.indexParts)
-            ).attach(in: &builder.state, from: inventory, expectsLateDisks: !unseen.isEmpty)
+            ).attach(in: &builder.state, from: inventory, expectsLateDisks: !own.isOnlyHolder)
         }
         var state = builder.state
         if let cluster { state.resumeModesAndDrains(of: cluster.value) }

@@ -104,9 +104,7 @@ struct DraftCopies {
     }
 
     /// The writes of each draft, oldest first.
-    ///
-    /// - Parameter strength: See `Lineage.ranked`; negative if a layer has no record.
-    func drafts(in lineage: Lineage, strength: ([UploadID]) -> Int) -> (
+    func drafts(in lineage: Lineage, strength: ([UploadID]) -> LayoutStrength) -> (
         drafts: [[SavedWrite]], seen: [LogCoverage.Span], conflicts: [RecoveryConflict]
     ) {
         var drafts: [DraftID: [(saved: SavedWrite, made: LogIndex)]] = [:]
@@ -128,15 +126,16 @@ struct DraftCopies {
             }
 
             let best = lineage.ranked(copies) { strength($0.write.layers) }[0].value.write
-            // The epoch that merged this write has deleted its files.
             let moved = DraftID(
                 dataset: key.dataset, name: Self.recoveredName(for: saved.draft.id.name))
-            if strength(best.layers) <= 0,
-                drafts[moved]?.last?.saved.write.sequences.contains(best.firstSequence) == true
+            // The epoch that merged this write has deleted its files, unless their disk was offline.
+            if let last = drafts[moved]?.last,
+                last.saved.write.sequences.contains(best.firstSequence),
+                !strength(best.layers).isComplete || knows(last.made, newest, lineage)
             {
                 continue
             }
-            if let layer = best.layers.first(where: { strength([$0]) < 0 }) {
+            if let layer = best.layers.first(where: { strength([$0]) == .unrecorded }) {
                 conflicts.append(
                     .layerMissing(
                         layer, root: best.run, name: saved.dataset.name, draft: saved.draft.id.name)

@@ -64,11 +64,9 @@ struct Lineage {
         return (record, conflicts)
     }
 
-    /// Orders the layouts of the same content, the one to use first: a readable one, then one that no
-    /// later epoch has seen and replaced, then the strongest.
-    ///
-    /// - Parameter strength: The number of lost holders that makes a layout unreadable.
-    func ranked<Value>(_ copies: [RecordCopy<Value>], strength: (Value) -> Int) -> [(
+    /// Orders the layouts of the same content, the one to use first: the most readable, then one that
+    /// no later epoch has seen and replaced, then the strongest.
+    func ranked<Value>(_ copies: [RecordCopy<Value>], strength: (Value) -> LayoutStrength) -> [(
         value: Value, isCurrent: Bool
     )] {
         guard copies.count > 1 else { return copies.map { ($0.value, true) } }
@@ -76,9 +74,11 @@ struct Lineage {
             let isCurrent = !copies.contains {
                 $0.position > copy.position && hasSeen(copy.position, [], at: $0.position)
             }
-            let count = strength(copy.value)
+            let found = strength(copy.value)
             // A later epoch that has not seen a copy has begun with an older one.
-            let key = (min(count, 1), isCurrent ? 1 : 0, count, -copy.position.epoch, copy.position)
+            let key = (
+                found.readability, isCurrent ? 1 : 0, found, -copy.position.epoch, copy.position
+            )
             return (value: copy.value, isCurrent: isCurrent, key: key)
         }.sorted { $0.key > $1.key }.map { ($0.value, $0.isCurrent) }
     }

@@ -1,5 +1,6 @@
 import Multiformats
 import Pinset
+import ShardPlanner
 
 /// The requirements on a state that has seen all disks.
 extension OracleCluster {
@@ -11,7 +12,7 @@ extension OracleCluster {
         // Without its index, reading one file of a layer scans all of its shards.
         for (layer, file) in model.indexes.sorted(by: { $0.key < $1.key })
         where state.hasCommittedLayer(layer) && disks.contains(where: { $0.files[file] != nil }) {
-            try expect(hasIndex(layer), "layer \(layer) has lost its index")
+            try expect(hasIndex(layer), "layer \(layer) has lost its index: \(describe([layer]))")
         }
         let ends = try disks.flatMap { $0.facts.all(.token) }.map(TokenEnd.init)
         for digest in model.revoked {
@@ -50,7 +51,8 @@ extension OracleCluster {
         guard let claim, last.fate != .deleted else { return }
         try expect(
             claim.root == version.root && isReadable(claim, besidesLosses: true),
-            "\(name) is unreadable")
+            "\(name) is unreadable: \(describe((state.storedRoot(claim.root)?.uploads ?? []) + claim.attributeLayers))"
+        )
         if wasDeleted { return }
         try expect(
             claim.options.policy.replicationMax >= version.replicaCount,
@@ -79,7 +81,8 @@ extension OracleCluster {
             let isEnded = model.contents[write.run]?.allSatisfy(model.ended.contains) == true
             try expect(!isEnded, "write \(write.sequence) had ended and has returned")
             try expect(
-                isReadable([write.id], besidesLosses: true), "write \(write.sequence) is unreadable"
+                isReadable([write.id], besidesLosses: true),
+                "write \(write.sequence) is unreadable: \(describe([write.id]))"
             )
         }
     }
@@ -107,6 +110,22 @@ extension OracleCluster {
         try expect(
             found == expected,
             "the catalog has \(found.subtracting(expected)) for \(expected.subtracting(found))")
+    }
+
+    /// For each layer, its shards and then its index: the disks that have the file, and that the state lists.
+    private func describe(_ ids: [UploadID]) -> String {
+        func places(_ cid: CID) -> String {
+            let present = disks.indices.filter { disks[$0].files[cid] != nil }
+            let listed = disks.indices.filter { state.shard(cid)?.copy(on: disks[$0].id) != nil }
+            return "\(model.lost.contains(cid) ? "lost " : "")\(present)/\(listed)"
+        }
+        return ids.map { id in
+            (state.holder(id)?.layers ?? [id]).map { layer in
+                let files =
+                    state.shardCIDs(ofUpload: layer) + [model.indexes[layer]].compactMap(\.self)
+                return "\(layer) " + files.map(places).joined(separator: " ")
+            }.joined(separator: ", ")
+        }.joined(separator: "; ")
     }
 
     private func expect(_ condition: Bool, _ failure: @autoclosure () -> String) throws {

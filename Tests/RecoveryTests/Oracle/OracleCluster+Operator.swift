@@ -29,6 +29,7 @@ extension OracleCluster {
         guard let shard = pick(state.shards(limit: .max)) else { return }
         let cid = shard.description.cid
         model.lost.insert(cid)
+        trace.append("  of \(shard.uses.map(\.upload))")
         for index in disks.indices { disks[index].files[cid] = nil }
         for copy in shard.copies {
             apply(.markDamaged(copy.peer, shard: cid, generation: copy.generation))

@@ -123,6 +123,7 @@ struct OracleCluster {
         guard let file = try storeShard(of: id) else { return abort(id) != nil }
         try require(.attachIndex(id, layout: layer, shardCount: 1, descriptor: []))
         model.indexes[layer] = file
+        trace.append("  stored \(layer)")
         return true
     }
 
