@@ -110,7 +110,9 @@ package final class DraftReader: Sendable {
 private struct StoredBlocks: BlockSource {
     let content: DatasetReader
 
-    func isLoss(_ error: any Error) -> Bool { error is BlockDamaged }
+    func isLoss(_ error: any Error) -> Bool {
+        error is BlockDamaged || (error as? BlockUnavailable)?.isTemporary == false
+    }
 
     func block(_ cid: CID) async throws -> [UInt8] {
         try await content.block(cid).withUnsafeReadableBytes { Array($0) }

@@ -271,7 +271,9 @@ final class BlockLookup {
         switch try await reader.shards.outcome(of: block) {
         case .success(let bytes): return bytes
         case .failure(let failure):
-            if !failure.isEmpty || failure.scheme != nil {
+            // A shard that has lost all of its holders is still in the state, unlike a deleted one.
+            let isStored = try await environment.driver.read { $0.shard(block.shard) != nil }
+            if isStored || !failure.isEmpty || failure.scheme != nil {
                 indexedFailure = failure.error(for: cid)
             }
             return nil
