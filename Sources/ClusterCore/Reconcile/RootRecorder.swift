@@ -142,15 +142,25 @@ package final class RootRecorder: BackgroundWorker {
         }
     }
 
+    /// Call it after a disk was removed, which may have had the only copy of some records besides
+    /// the data directory.
+    package func replaceOfflineMirrors() async throws {
+        try await updateMirrors(awaitsOfflineMirrors: false)
+    }
+
     private func maintainMirrors() async throws {
         while true {
             try await Task.sleep(for: Self.refreshDelay)
-            do {
-                try await roots.mirrors.maintain()
-            } catch {
-                try Task.checkCancellation()
-                log.warning("cannot copy root records to a disk", metadata: ["error": "\(error)"])
-            }
+            try await updateMirrors(awaitsOfflineMirrors: true)
+        }
+    }
+
+    private func updateMirrors(awaitsOfflineMirrors: Bool) async throws {
+        do {
+            try await roots.mirrors.maintain(awaitsOfflineMirrors: awaitsOfflineMirrors)
+        } catch {
+            try Task.checkCancellation()
+            log.warning("cannot copy root records to a disk", metadata: ["error": "\(error)"])
         }
     }
 

@@ -165,7 +165,10 @@ package struct APIService: Sendable {
             ShardRoutes(views: views, liveness: liveness, receipts: peer.receipts).routes,
             DatasetRoutes(views: views, liveness: liveness).routes,
             MemberRoutes(localID: id, driver: driver, liveness: liveness, monitor: monitor).routes,
-            DiskRoutes(driver: driver, versions: peer.versions, monitor: monitor).routes,
+            DiskRoutes(
+                driver: driver, versions: peer.versions, monitor: monitor,
+                recorder: peer.reconciler.recorder
+            ).routes,
             MaintenanceRoutes(driver: driver, versions: peer.versions, monitor: monitor).routes,
             OperationRoutes(
                 localID: id, localName: peer.settings.name, driver: driver, scrubber: scrubber

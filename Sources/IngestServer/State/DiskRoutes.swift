@@ -10,6 +10,7 @@ struct DiskRoutes: Sendable {
     let driver: any ReplicatedState
     let versions: VersionGate
     let monitor: HealthMonitor
+    let recorder: RootRecorder
 
     var routes: [Route] {
         [
@@ -77,6 +78,7 @@ struct DiskRoutes: Sendable {
                 .conflict, "uploads in progress have reserved space on \(subject); retry later")
         }
         try await driver.perform(.disk(.remove(holder.peer, acceptingLoss: acceptsLoss)))
+        try await recorder.replaceOfflineMirrors()
         return Response(status: .noContent)
     }
 

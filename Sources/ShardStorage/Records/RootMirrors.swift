@@ -90,6 +90,7 @@ package final class RootMirrors: Sendable {
     /// Never held across I/O.
     private let state: Mutex<State>
     private let manifestLock = AsyncLock()
+    private let maintenanceLock = AsyncLock()
     /// By folder. A follower can become a mirror while it receives the manifest.
     private let manifestWrites = KeyedLock<String>()
     /// Serializes the copying of each record.
@@ -172,14 +173,17 @@ package final class RootMirrors: Sendable {
     /// Replaces offline mirrors, fills new ones, and updates the other disks. It writes nothing if all
     /// are up to date.
     ///
+    /// - Parameter awaitsOfflineMirrors: False once a disk is known not to return.
     /// - Throws: The last failure since the previous call, for the log.
-    package func maintain() async throws {
-        let online = disks()
+    package func maintain(awaitsOfflineMirrors: Bool = true) async throws {
+        await maintenanceLock.lockIgnoringCancellation()
+        defer { maintenanceLock.unlock() }
+        let (online, delay) = (disks(), awaitsOfflineMirrors ? delays.retry : .zero)
         let isDue = state.withLock { state in
             let isComplete = state.mirrors.allSatisfy { online[$0] != nil }
             state.offlineSince = isComplete ? nil : state.offlineSince ?? .now
             // At startup, the disks come online one by one.
-            return !online.isEmpty && state.offlineSince.map { .now - $0 >= delays.retry } ?? true
+            return !online.isEmpty && state.offlineSince.map { .now - $0 >= delay } ?? true
         }
         if isDue {
             let mirrors = await select()
