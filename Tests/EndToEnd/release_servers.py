@@ -3,6 +3,7 @@
 The fixture also has a backup and an exported state of its first daemon. `populate` returns a description for the
 manifest, and `expect_complete` compares a daemon with it.
 """
+import os
 import subprocess
 
 from client import REFUSED, Client
@@ -34,7 +35,7 @@ def configure(bench, daemons):
 
 def initialize(daemon, *words):
     disks = [f'--disk={disk}' for disk in disks_of(daemon)]
-    _ingestd(daemon, 'init', *words, *disks, '--tls', 'localhost')
+    run_ingestd(daemon, 'init', *words, *disks, '--tls', 'localhost')
     use_tls(daemon)
 
 
@@ -75,19 +76,24 @@ def describe_amended(daemon):
 
 
 def save_copies_of_the_state(daemon):
-    _ingestd(daemon, 'backup', daemon.directory.with_name(BACKUP))
-    _ingestd(daemon, 'state', 'export', daemon.directory.with_name(EXPORT))
+    run_ingestd(daemon, 'backup', daemon.directory.with_name(BACKUP))
+    run_ingestd(daemon, 'state', 'export', daemon.directory.with_name(EXPORT))
 
 
-def _ingestd(daemon, *words):
-    subprocess.run([daemon.program, *words, '--data', daemon.directory], check=True)
+def run_ingestd(daemon, *words):
+    variables = {name: value for name, value in daemon.environment.items() if name.startswith('INGESTD_API_')}
+    done = subprocess.run(
+        [daemon.program, *words, '--data', daemon.directory], capture_output=True, text=True,
+        env=os.environ | (variables if daemon.tls else {}))
+    expect(done.returncode == 0, '%s exited with %d: %s', words[0], done.returncode, done.stdout + done.stderr)
 
 
 def expect_complete(bench, daemon, saved):
     for name, digests in saved['versions'].items():
         expect(digest_of(tree_of(daemon, name)) == digests, '%s has other files than it had', name)
     if amended := saved.get('amended'):
-        expect((found := describe_amended(daemon)) == amended, 'the amended dataset has %s, expected %s', found, amended)
+        expect((found := describe_amended(daemon)) == amended,
+               'the amended dataset has %s, expected %s', found, amended)
     shard, = daemon.api.get_json('/shards/compressed')['shards']
     expect('compressed_bytes' in shard, 'the shard is not compressed: %s', shard)
     Client(bench, daemon.api).run('dataset', 'rm', 'locked@1', status=REFUSED)

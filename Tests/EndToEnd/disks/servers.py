@@ -95,9 +95,9 @@ class WithDisks:
 class Server(WithDisks, Daemon):
     """A standalone daemon that `ingestd init --disk` has created, and that is not started yet."""
 
-    def __init__(self, bench, disks, *init_flags, name='server', arguments=(), environment=None):
+    def __init__(self, bench, disks, *init_flags, name='server', arguments=(), environment=None, program=None):
         environment = {'INGESTD_STORAGE_HEADROOM': '0', **(environment or {})}
-        super().__init__(bench.options.daemon, bench.directory / name, arguments, environment)
+        super().__init__(program or bench.options.daemon, bench.directory / name, arguments, environment)
         bench._daemons.append(self)
         self.disks = [self.new_disk(f'd{number}') for number in range(disks)]
         self.ingestd('init', '--name', name, *init_flags, *self.disk_flags())

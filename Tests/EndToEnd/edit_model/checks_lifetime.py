@@ -59,13 +59,13 @@ class Lifetime:
         self.sequence.perform(self._recoveries.back_up)
 
     def upgrade(self):
-        """Ages the release, but avoids its faults: an import breaks its snapshots, a tag undoes later writes, and
-        a mirror omits committed tags."""
+        """Ages the release, but avoids the faults of 0.4.0: an import breaks its snapshots, a tag undoes later
+        writes, and a mirror omits committed tags."""
         teams = self._teams
         faulty = (
             teams.import_directory, teams.import_bucket, teams.import_over_object, teams.tag_committed_object,
             teams.mirror_and_back)
-        steps = [step for step in self._ordinary if step not in faulty]
+        steps = [step for step in self._ordinary if step not in faulty or released_version() >= 5]
         for step in self._random.choices(steps, [self._ordinary[step] for step in steps], k=RELEASE_STEP_COUNT):
             self.sequence.perform(step)
         self.sequence.perform(self._healed(self._maintenance.upgrade))

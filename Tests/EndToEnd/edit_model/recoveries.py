@@ -3,10 +3,12 @@ import dataclasses
 import pathlib
 import shutil
 
+from client import Client
 from cluster import copies, expect_in_time
 from daemon import expect
 from datasets.checks_edits import put
 from edit_model.faults import start_all
+from salvage import DamagedDataset
 
 IN_PLACE, LATE = 'recovery: Recover in place', 'recovery: Take in a late disk or server'
 QUORUM, ADOPT = 'recovery: Quorum', "recovery: Adopt a server's disks"
@@ -20,8 +22,8 @@ class Backup:
     tokens: set
 
 
-def expect_no_loss(report):
-    kinds = 'lost pin', 'lost write', 'missing', 'conflict'
+def expect_no_loss(report, has_lost_shards=False):
+    kinds = 'lost pin', 'lost write', 'conflict', *([] if has_lost_shards else ['missing'])
     problems = [line for line in report.splitlines() if line.startswith(kinds)]
     expect(not problems, 'the recovery reports %s', problems)
 
@@ -32,13 +34,15 @@ class Recoveries:
         self._service, self._random, self._follow = sequence.comparison.service, sequence.inputs.random, runbooks.follow
         self._access, self._judges = access, judges
         self._backups = []
+        # The dataset that has lost shards, during `recover_beyond_redundancy`.
+        self._damaged = None
 
     @property
     def steps(self):
         return [
             self.back_up, self.reset_state, self.reset_etcd, self.adopt_disks, self.restore_backup, self.recover_quorum,
             self.recover_in_place, self.recover_with_late_disk, self.recover_with_late_server,
-            self.recover_through_older_state]
+            self.recover_through_older_state, self.recover_beyond_redundancy]
 
     def back_up(self, _, server=None):
         server, path = server or self._any_server(), self._sequence.bench.directory / f'backup-{len(self._backups)}'
@@ -98,7 +102,9 @@ class Recoveries:
 
     def recover_quorum(self, _):
         """Each of the other servers loses either its SSD or only its etcd data."""
-        expect_in_time(self._installation.digest_disagreement)
+        # The repairs of a lost shard are retried, so the log of a damaged installation never stops.
+        if not self._damaged:
+            expect_in_time(self._installation.digest_disagreement)
         survivor, *others = self._shuffled_servers()
         for server in others:
             server.kill()
@@ -167,6 +173,28 @@ class Recoveries:
         self._finish(self._recover([first, *others], adopts=False, backup=older))
         return f'start {first.name} from {older.path.name}, and then recover in place'
 
+    def recover_beyond_redundancy(self, dataset):
+        """What `get --keep-going` could save before a runbook, it can save after it, and `rm` then heals."""
+        installation, name = self._installation, self._sequence.inputs.new_name('damaged')
+        self._sequence.comparison.other_names.add(name)
+        self._damaged = DamagedDataset(self._sequence.bench, self._any_server().api, name)
+        self._judges.await_health()
+        self._judges.await_idleness()
+        for server in installation.peers:
+            server.stop()
+        self._damaged.lose_shards([disk.path for disk in installation.disks])
+        start_all(installation)
+        self._damaged.note_what_can_be_saved(self._client())
+        runbooks = [self.recover_with_late_disk, self.recover_through_older_state, self.recover_quorum]
+        runbook = self.recover_in_place if self._sequence.inputs.chance(0.5) else self._random.choice(runbooks)
+        description = runbook(dataset)
+        self._damaged = None
+        self._service.change('DELETE', f'/catalog/{name}')
+        return f'lose two shards of {name}, and {description}'
+
+    def _client(self):
+        return Client(self._sequence.bench, self._any_server().api)
+
     def _lose_all_ssds(self):
         servers = self._shuffled_servers()
         for server in servers:
@@ -184,7 +212,7 @@ class Recoveries:
             self._follow(IN_PLACE, 1, server, {'two.survey': survey})
         expect_no_loss(self._follow(IN_PLACE, 2, first, {
             '--with two.survey --with three.survey': ' '.join(f'--with {survey}' for survey in surveys),
-            '/backups/monday': backup.path}))
+            '/backups/monday': backup.path}), has_lost_shards=bool(self._damaged))
         for server in others:
             self._follow(IN_PLACE, 3, server)
         first.expect_disks(disks=[disk for server in servers for disk in server.disks])
@@ -194,6 +222,9 @@ class Recoveries:
         start_all(self._installation)
         for server in self._installation.peers:
             server.expect_disks(disks=self._installation.disks)
+        if self._damaged:
+            self._damaged.expect_no_further_loss(self._client())
+            self._damaged.expect_removal_heals(self._client())
         self._follow(IN_PLACE, 4, self._any_server())
         if backup:
             self._access.restore(backup.tokens)

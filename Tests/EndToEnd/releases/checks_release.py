@@ -18,17 +18,20 @@ from durability.checks_restore import run
 from client import Client
 from cluster import Cluster, VotingCluster, copies, dataset, entries, expect_in_time
 from cluster_version import NEWEST_VERSION, active_version, expect_newest_version
-from daemon import CheckSkipped, eventually, expect
+from daemon import CheckSkipped, eventually, expect, is_index
 from forms import add
 from release_fixtures import (
     add_datasets, expect_listings, expect_usable, files_of, populate, require_tokens, serve_s3, unpack)
+from salvage import delete_files
+from standing import CORRUPTION, expects_errors
 from trees import read_tree
 
 HOLD_BACK = 'INGESTD_CLUSTER_MAX_VERSION'
 # The highest cluster version of each release.
-RELEASES = {'0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4}
+RELEASES = {'0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4, '0.5.0': 5}
 # Those whose fixtures store shards in the data directory.
 RELEASES_WITHOUT_DISKS = [release for release, version in RELEASES.items() if version < 4]
+RELEASES_WITH_DISKS = [release for release in RELEASES if release not in RELEASES_WITHOUT_DISKS]
 # The formats of the root records at each cluster version. Format 5 describes a layer or a write to a draft, and
 # format 6 a root with many claims or one of those.
 RECORD_FORMATS = {1: {2}, 2: {3}, 3: {4, 5}, 4: {4, 5, 6}, 5: {4, 5, 6}}
@@ -199,28 +202,47 @@ def open_cluster_fixture(bench, release):
         cluster.checked_states()
 
 
-def a_released_server_opens_and_loads_its_backup_and_export(bench):
-    daemon = bench.make_daemon(directory=bench.directory / 'standalone/data')
+def server_fixture(bench, release):
+    daemon = bench.make_daemon(directory=bench.directory / f'standalone-{release}/data')
     configure_for_fixture(bench, [daemon])
     release_servers.configure(bench, [daemon])
-    manifest = unpack('0.4.0-standalone', folder := daemon.directory.parent)
-    verify_export(daemon, folder)
-    expect_disks_up(daemon.start(), 3)
-    expect_usable(bench, [daemon], manifest)
-    daemon.stop()
-    forget_state(daemon)
-    disks = [f'--disk={disk}' for disk in release_servers.disks_of(daemon)]
-    # The settings have the paths at which the fixture was made.
-    run(daemon, 'restore', folder / release_servers.BACKUP, '--skip-missing-disks', *disks)
-    expect_disks_up(daemon.start(), 3)
-    release_servers.expect_complete(bench, daemon, manifest['servers'])
+    manifest = unpack(f'{release}-standalone', daemon.directory.parent)
+    release_servers.use_tls(daemon)
+    return daemon, manifest
+
+
+def a_released_server_opens_and_loads_its_backup_and_export(bench):
+    for release in RELEASES_WITH_DISKS:
+        daemon, manifest = server_fixture(bench, release)
+        verify_export(daemon, folder := daemon.directory.parent)
+        expect_disks_up(daemon.start(), 3)
+        expect_usable(bench, [daemon], manifest)
+        daemon.stop()
+        forget_state(daemon)
+        disks = [f'--disk={disk}' for disk in release_servers.disks_of(daemon)]
+        # The settings have the paths at which the fixture was made.
+        release_servers.run_ingestd(daemon, 'restore', folder / release_servers.BACKUP, '--skip-missing-disks', *disks)
+        expect_disks_up(daemon.start(), 3)
+        release_servers.expect_complete(bench, daemon, manifest['servers'])
+        daemon.stop()
 
 
 def a_released_cluster_that_has_imported_gives_its_state_to_a_peer(bench):
+    open_cluster_with_disks(bench, '0.4.0')
+
+
+@mark('ci')
+def a_released_cluster_with_tls_keeps_its_amended_attributes(bench):
+    open_cluster_with_disks(bench, '0.5.0')
+
+
+def open_cluster_with_disks(bench, release):
     cluster = Cluster(bench)
     configure_for_fixture(bench, cluster.peers)
     release_servers.configure(bench, cluster.peers)
-    manifest = unpack('0.4.0-cluster', cluster.directory)
+    manifest = unpack(f'{release}-cluster', cluster.directory)
+    for peer in cluster.peers:
+        release_servers.use_tls(peer)
     verify_export(cluster.peers[0], cluster.directory)
     forget_state(last := cluster.peers[-1])
     with cluster:
@@ -230,16 +252,25 @@ def a_released_cluster_that_has_imported_gives_its_state_to_a_peer(bench):
         expect_usable(bench, cluster.peers, manifest)
 
 
+@expects_errors(CORRUPTION)
 def a_released_server_is_recovered_from_its_disks(bench):
-    daemon = bench.make_daemon(directory=bench.directory / 'standalone/data')
-    configure_for_fixture(bench, [daemon])
-    release_servers.configure(bench, [daemon])
-    manifest = unpack('0.4.0-standalone', daemon.directory.parent)
-    # The previous state supplies only the tokens.
-    run(daemon, 'recover', '--from-disks', '--skip-missing-disks',
-        *[f'--disk={disk}' for disk in release_servers.disks_of(daemon)])
-    expect_disks_up(daemon.start(), 3)
-    release_servers.expect_complete(bench, daemon, manifest['servers'])
+    """Its records list no index, yet only the index has the directory once the last shard is lost."""
+    for release in RELEASES_WITH_DISKS:
+        daemon, manifest = server_fixture(bench, release)
+        disks, root = release_servers.disks_of(daemon), manifest['roots']['named']
+        shards = [pin for pin in manifest['listings']['/allocations']
+                  if pin['type'] == 'shard-pin' and pin['name'].startswith('Größe 1-shard-')]
+        last = max(shards, key=lambda pin: pin['name'])
+        delete_files(disks, {last['cid']})
+        # The previous state supplies only the tokens.
+        release_servers.run_ingestd(
+            daemon, 'recover', '--from-disks', '--skip-missing-disks', *[f'--disk={disk}' for disk in disks])
+        expect_disks_up(daemon.start(), 3)
+        release_servers.expect_complete(bench, daemon, manifest['servers'])
+        daemon.expect_reads(f'{root}/file-1', files_of('named')['file-1'])
+        aside = [path for disk in disks for path in disk.glob('unknown/shards/*') if is_index(path)]
+        expect(not aside, 'these indexes were not attached: %s', aside)
+        daemon.stop()
 
 
 def verify_export(daemon, folder):
@@ -448,5 +479,6 @@ CHECKS = [
     released_records_rebuild_versions_drafts_and_attributes,
     a_released_server_opens_and_loads_its_backup_and_export,
     a_released_cluster_that_has_imported_gives_its_state_to_a_peer,
+    a_released_cluster_with_tls_keeps_its_amended_attributes,
     a_held_back_standalone_peer_can_be_downgraded, a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer,
     the_released_client_adds_lists_gets_prunes_and_mirrors, a_mirror_follows_a_rollback_from_and_to_the_release]
