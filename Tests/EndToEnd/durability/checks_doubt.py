@@ -165,6 +165,10 @@ def a_recovery_names_newer_claims_on_known_roots_and_waits_for_compacted_ones(be
         client.run('dataset', 'tag', 'set@1', 'paper')
         client.run('pin', 'add', '--name', 'copy', 'set@1')
         cluster.expect_agreement()
+        # Audit entries are recorded periodically. Any that are newer than the backup would be named first.
+        peer.kill()
+        for path in peer.directory.glob('facts/audit-*'):
+            path.unlink()
         recover(cluster, backup)
 
         client = Client(bench, peer.api)
