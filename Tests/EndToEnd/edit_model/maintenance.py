@@ -179,7 +179,7 @@ class Maintenance:
         self._service.cli('dataset', 'rm', '--now', 'thesis')
         if count:
             # Other datasets have drafts, whose shards compaction skips.
-            partial = {'compact --all': f'compact --all || [ $? = {PARTIAL} ]'}
+            partial = {'ingest-cli compact': f'ingest-cli compact || [ $? = {PARTIAL} ]'}
             for number in 1, 2, 3:
                 self._follow('maintenance: Free space on a full cluster', number, server, partial)
             eventually(lambda: put('later').root, 'the runbook has freed no space')
