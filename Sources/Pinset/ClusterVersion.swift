@@ -5,7 +5,7 @@ package enum ClusterVersion {
     /// The version of an empty state, and of peers that advertise none.
     package static let first = 1
     /// The highest version that this program supports.
-    package static let newest = 5
+    package static let newest = 6
 }
 
 extension Command {
@@ -13,6 +13,7 @@ extension Command {
     package var requiredVersion: Int {
         switch self {
         case .activateVersion(let version, _): max(2, version)
+        case .lease: 6
         case .restoreDates, .disk, .setMaintenance, .expireMaintenance, .setDemoted: 4
         case .commitUpload(_, let commit) where commit.attributes != nil: 4
         case .addToken(let token) where token.scopes.contains(.import): 4

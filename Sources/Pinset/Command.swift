@@ -51,6 +51,8 @@ package enum Command: Equatable, Sendable {
     case renewUpload(UploadID)
     /// Aborts an upload that nobody renewed since `renewals` was read.
     case expireUpload(UploadID, renewals: Int)
+    /// Opens, fences or discards a resumable upload.
+    indirect case lease(LeaseCommand)
     /// Drops what is remembered of uploads that ended before a log time.
     case forgetEndedUploads(endedBefore: LogTime)
 

@@ -226,6 +226,7 @@ package struct PinsetState: Sendable {
             case .noteRecoveryFinish: return setRecoveryRenewed(false)
             case .catalog(let command): return try perform(command)
             case .disk(let command): return try perform(command)
+            case .lease(let command): return try perform(command)
             }
         } catch {
             return .refused(error)

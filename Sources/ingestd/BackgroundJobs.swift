@@ -32,7 +32,7 @@ struct BackgroundJobs {
             Housekeeper(
                 peer: peer.id, driver: peer.driver, clock: peer.clock, versions: peer.versions,
                 recorder: peer.reconciler.recorder, revokedTokens: peer.revokedTokens,
-                interval: timers.housekeeping, log: log),
+                interval: timers.housekeeping, gracePeriod: peer.settings.gracePeriod, log: log),
             AuditExpiry(
                 trail: peer.driver, retention: configuration.auditRetention,
                 interval: timers.housekeeping, log: log, deletionTime: peer.clock.deletionTime),

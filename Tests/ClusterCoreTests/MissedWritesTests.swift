@@ -21,7 +21,7 @@ struct MissedWritesTests {
         var loaded = try PinsetState(rows: rows)
         #expect(loaded.checkInvariants() == [])
         // The daemon aborts the uploads whose writes were merged into a restored one.
-        _ = try loaded.forgetOpenUploads()
+        _ = loaded.forgetOpenUploads()
         #expect(loaded.savedPins == state.savedPins && loaded.allDrafts == state.allDrafts)
         #expect(loaded.datasets(limit: .max) == state.datasets(limit: .max))
         #expect(loaded.shards(limit: .max).map(\.copies) == state.shards(limit: .max).map(\.copies))

@@ -21,7 +21,7 @@ import Testing
             }
             #expect(isChained)
             #expect(try await peer.text(at: "1") == "1")
-            try await peer.peer.driver.releaseSpareUploads(on: [peer.peer.id])
+            try await peer.peer.driver.releaseIdleReservations(on: [peer.peer.id])
             try await peer.wait { $0.allOpenUploads.isEmpty }
             #expect(try await peer.state().peer(peer.peer.id)?.reservedByteCount == 0)
         }

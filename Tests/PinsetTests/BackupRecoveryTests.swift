@@ -17,7 +17,7 @@ struct BackupRecoveryTests {
         try cluster.run(.unpin(Names.cid("base")))
 
         var state = cluster.state
-        #expect(try state.forgetOpenUploads().map(\.id) == [upload])
+        #expect(state.forgetOpenUploads().map(\.id) == [upload])
         #expect(state.checkInvariants() == [])
         #expect(!state.knows(upload) && !state.knows(base))
         #expect(state.shards(limit: .max).map(\.description.cid) == [Names.cid("k")])

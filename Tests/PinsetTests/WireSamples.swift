@@ -91,6 +91,11 @@ enum WireSamples {
             ("addToken", .addToken(token)),
             ("addToken-plain", .addToken(TokenRecord("t", scopes: [.admin]))),
             ("removeToken", .removeToken(digest: token.digest)),
+            ("lease-open", .lease(.open(id, options, leaseSeconds: 3600))),
+            ("lease-grant", .lease(.grant(id, leaseSeconds: 3600))),
+            ("lease-releaseReservations", .lease(.releaseReservations(id))),
+            ("lease-fence", .lease(.fence(id, reason: "lost"))),
+            ("lease-discard", .lease(.discard(id, reason: "late", waitingSince: time))),
         ]
     }
 

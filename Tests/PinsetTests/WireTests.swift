@@ -72,11 +72,11 @@ struct WireTests {
 
     @Test func newerFormatsAreRefusedByName() throws {
         var bytes = Command.unpin(Names.cid("r")).encoded
-        bytes[1] = 6
+        bytes[1] = 7
         let error = #expect(throws: WireError.self) { try Command(decoding: bytes) }
         #expect(
             error?.description
-                == "command has format version 6, this program reads up to 5; upgrade this peer")
+                == "command has format version 7, this program reads up to 6; upgrade this peer")
 
         let lines = snapshot(WireSamples.state)
         let head = Array(#"{"format":"ingestd-state","version":2}"#.utf8)
@@ -96,7 +96,7 @@ struct WireTests {
                 }
                 return StateRow(table: .header, key: row.key, value: CBOR.map(changed).encoded)
             }
-            let newest: UInt64 = field == "format" ? 5 : 3
+            let newest: UInt64 = field == "format" ? 6 : 3
             #expect(throws: WireError.newerVersion(what: what, found: 9, newest: newest)) {
                 try PinsetState(rows: newer)
             }

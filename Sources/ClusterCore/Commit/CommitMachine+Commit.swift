@@ -62,7 +62,8 @@ extension CommitMachine {
         // An upload that has ended gets no record. The refusal of its commit gives the reason.
         // A composed commit depends on its base and may be refused, so its record follows it.
         let isComposed = commit.composition != nil
-        if !isComposed, state.upload(plan.upload)?.isOpen == true, sealed.count == shards.count {
+        if !isComposed, state.upload(plan.upload)?.isWritable == true, sealed.count == shards.count
+        {
             let record = RootRecordFile(
                 upload: plan.upload, options: options, commit: commit,
                 clusterNodes: try clusterDAG().nodes, shards: sealed)

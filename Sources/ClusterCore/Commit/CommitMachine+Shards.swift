@@ -13,6 +13,9 @@ extension CommitMachine {
     static let marginByteCount = 65_536
 
     mutating func opening(in state: PinsetState) -> Command {
+        if let seconds = plan.leaseSeconds, state.clusterVersion >= 6 {
+            return .lease(.open(plan.upload, plan.options, leaseSeconds: seconds))
+        }
         guard plan.reservesOnOpening, state.clusterVersion >= 3 else {
             return .openUpload(plan.upload, plan.options)
         }

@@ -85,7 +85,11 @@ package struct CommitMachine: Sendable {
             return try beginShard(storedByteCount: storedByteCount, isReplay: isReplay, in: state)
         case .resume:
             updateAllowance(in: state)
-            return []
+            // The reservation was released while this peer was down.
+            guard let number = openShard?.number,
+                state.reservation(plan.upload, number: number)?.peers.isEmpty == true
+            else { return [] }
+            return [.perform(.reallocateShard(plan.upload, number: number, excluding: []))]
         case .grow(let fileByteCount):
             try checkQuota(adding: Charge(overheadByteCount: fileByteCount), in: state)
             return grow(to: fileByteCount)

@@ -176,8 +176,10 @@ final class CompactionRound {
     private func yieldsToClients() async throws -> Bool {
         guard isJoin else { return false }
         if !peer.storage.store.rootsBeingRead.isEmpty { return true }
-        return try await peer.driver.read(.applied) {
-            $0.allOpenUploads.contains { $0.options.purpose == .content }
+        return try await peer.driver.read(.applied) { state in
+            state.allOpenUploads.contains {
+                $0.options.purpose == .content && state.isProgressing($0)
+            }
         }
     }
 

@@ -54,7 +54,7 @@ struct StartupCheck: Sendable {
         let records = try await driver.read { state in uploads.map { state.upload($0) } }
         var open: [UploadID] = []
         for (upload, record) in zip(uploads, records) {
-            switch record?.phase {
+            switch record?.coordinatorPhase {
             case .open where record?.options.coordinator == id: open.append(upload)
             case .committed: await closeJournal(of: upload)
             default: try await workers.run { [journals] in try journals.remove(upload) }

@@ -11,7 +11,7 @@ extension PinsetState {
     /// that if it has also missed the seal of a shard. Other writes are reported as unrecovered.
     func commits(provenBy files: [RootRecordFile]) -> [Command] {
         let proven = files.compactMap { file -> (time: LogTime, command: Command)? in
-            guard let upload = upload(file.upload), upload.isOpen,
+            guard let upload = upload(file.upload), upload.isWritable,
                 upload.options.purpose == .content, let pin = file.sequenced?.pin,
                 pin.removedUntil == nil,
                 let layout = pin.record.layouts.first(where: { $0.upload == upload.id })

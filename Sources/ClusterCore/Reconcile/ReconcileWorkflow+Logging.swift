@@ -26,6 +26,10 @@ extension ReconcileWorkflow.Action {
                 metadata: ["count": "\(files.count)", "first": "\(files[0].shard)"])
         case .propose(.abortUpload(let upload, _)):
             log.notice("aborting an orphaned upload", metadata: ["upload": "\(upload)"])
+        case .propose(.lease(.fence(let upload, _))):
+            log.notice(
+                "an upload has no journal; its sealed shards stay for its lease",
+                metadata: ["upload": "\(upload)"])
         default: break
         }
     }

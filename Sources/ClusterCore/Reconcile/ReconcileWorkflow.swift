@@ -69,7 +69,7 @@ package struct ReconcileWorkflow: Sendable {
 
     /// Whether an upload is neither open nor used by a pin, a stack or a draft.
     package static func isRecordUnused(_ upload: UploadID, in state: PinsetState) -> Bool {
-        state.upload(upload)?.isOpen != true && !state.needsRecord(upload)
+        state.upload(upload)?.isWritable != true && !state.needsRecord(upload)
     }
 
     package mutating func step(_ event: Event, in state: PinsetState) -> [Action] {
@@ -206,16 +206,16 @@ package struct ReconcileWorkflow: Sendable {
     }
 
     private func checkUploads(_ activity: Activity, in state: PinsetState) -> [Action] {
-        let ended = activity.receivedUploads.filter { state.upload($0)?.isOpen != true }
+        let ended = activity.receivedUploads.filter { state.upload($0)?.isWritable != true }
         // A daemon also aborts the repairs of its disks, which may be offline.
         let orphans = state.allOpenUploads.filter { upload in
             let coordinator = upload.options.coordinator
             return (coordinator == peer || state.peer(coordinator)?.owner == peer)
-                && !activity.liveUploads.contains(upload.id)
+                && upload.isWritable && !activity.liveUploads.contains(upload.id)
         }
         let reason = "the daemon stopped, or lost the log, during the upload"
         return ended.sorted().map { Action.releaseUpload($0) }
-            + orphans.map { Action.propose(.abortUpload($0.id, reason: reason)) }
+            + orphans.map { Action.propose($0.abandonment(reason: reason)) }
     }
 
     // MARK: Unclaimed files

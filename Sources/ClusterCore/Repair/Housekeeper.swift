@@ -21,11 +21,13 @@ package struct Housekeeper: BackgroundWorker {
     private let recorder: RootRecorder
     private let revokedTokens: RevokedTokens
     private let interval: Duration
+    private let gracePeriod: Duration
     private let log: Logger
 
     package init(
         peer: PeerID, driver: any ReplicatedState, clock: ClusterClock, versions: VersionGate,
-        recorder: RootRecorder, revokedTokens: RevokedTokens, interval: Duration, log: Logger
+        recorder: RootRecorder, revokedTokens: RevokedTokens, interval: Duration,
+        gracePeriod: Duration, log: Logger
     ) {
         self.peer = peer
         self.driver = driver
@@ -34,13 +36,18 @@ package struct Housekeeper: BackgroundWorker {
         self.recorder = recorder
         self.revokedTokens = revokedTokens
         self.interval = interval
+        self.gracePeriod = gracePeriod
         self.log = log
     }
 
     package func run() async throws {
+        let (leases, start) = (
+            MachineCell(LeaseTracker(gracePeriod: gracePeriod)), ContinuousClock.now
+        )
         while true {
             try await monitor.attempt("housekeeping failed; retrying", log: log) {
                 try await runOnce()
+                try await expireUploads(leases, at: start.duration(to: .now))
             }
             try await Task.sleep(for: interval)
         }
@@ -60,6 +67,18 @@ package struct Housekeeper: BackgroundWorker {
         try await expirePins()
         try await releaseShards()
         try await forgetUploads(at: clock.local.estimate.earliest)
+    }
+
+    /// Every peer times the waits, so that a change of the first peer does not restart them.
+    private func expireUploads(_ leases: MachineCell<LeaseTracker>, at now: Duration) async throws {
+        let commands = try await leases.step(on: driver) { [peer] tracker, state in
+            let due = tracker.expiries(in: state, at: now)
+            return state.firstPeerUp == peer ? due : []
+        }
+        for command in commands {
+            try await driver.performUnlessEnded(command)
+            log.notice("the lease of a waiting upload has expired")
+        }
     }
 
     private func expireMaintenance() async throws {

@@ -50,11 +50,15 @@ struct PeerView: Sendable {
         return state.domainCount(of: healthy) >= domainCount ? healthy : targets
     }
 
-    /// The open uploads of lost coordinators, if this peer is the one to abort them.
+    /// The uploads of lost coordinators, if this peer is the one to release them. A resumable upload
+    /// loses only its reservations.
     func abandonedUploads(in state: PinsetState) -> [UploadRecord] {
         let expired = absences.expired
         guard !expired.isEmpty, state.firstPeerUp == member else { return [] }
-        return state.allOpenUploads.filter { expired.contains($0.options.coordinator) }
+        return state.allOpenUploads.filter {
+            expired.contains($0.options.coordinator)
+                && ($0.lease == nil || state.holdsReservations($0.id))
+        }
     }
 
     /// The listed local file of a shard, unless it is marked as corrupt.

@@ -4,7 +4,7 @@ import ShardPlanner
 
 /// One unit of repair work. A file is a replica of a data or index shard, or a fragment.
 package enum RepairJob: Equatable, Sendable, CustomStringConvertible {
-    /// Aborts an upload whose coordinator is lost.
+    /// Aborts an upload whose coordinator is lost, or releases its reservations if it is resumable.
     case abort(UploadID)
     /// Sends a local file to a peer, because too few peers have it.
     case replicate(CID)
@@ -39,7 +39,7 @@ package enum RepairJob: Equatable, Sendable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .abort(let upload): "aborting upload \(upload) of a lost peer"
+        case .abort(let upload): "releasing upload \(upload) of a lost peer"
         case .replicate(let cid): "replicating \(cid)"
         case .rebuild(let cid): "rebuilding fragment \(cid)"
         case .adopt(let cid): "adopting the local file of \(cid)"

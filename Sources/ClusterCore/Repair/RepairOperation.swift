@@ -90,11 +90,14 @@ struct RepairOperation: Sendable {
         case (_, .failed(let failure)): return .failed(failure)
         case (_, .applied(.refused(let refusal))): return .failed(Failure("\(refusal)"))
         case (.catchingUp(let id), _):
-            guard view.abandonedUploads(in: state).contains(where: { $0.id == id }) else {
+            guard let upload = view.abandonedUploads(in: state).first(where: { $0.id == id }) else {
                 return .obsolete
             }
-            let abort = Command.abortUpload(id, reason: "the peer that took it is lost")
-            return enter(.finishing, [.perform(abort)])
+            let command: Command =
+                upload.lease == nil
+                ? .abortUpload(id, reason: "the peer that took it is lost")
+                : .lease(.releaseReservations(id))
+            return enter(.finishing, [.perform(command)])
         case (.beginning(let request), .began(let id)):
             upload = id
             let commands = state.commands(beginning: request, as: id)

@@ -31,7 +31,8 @@ extension RepairJob {
     fileprivate func logCompletion(holder: PeerID?, to log: Logger) {
         switch self {
         case .abort(let upload):
-            log.notice("aborted the upload of a lost peer", metadata: ["upload": "\(upload)"])
+            log.notice(
+                "released the space of a lost peer's upload", metadata: ["upload": "\(upload)"])
         case .replicate, .adopt, .salvage, .move, .relocate, .decode:
             guard let holder else { return }
             log.notice("created a replica", metadata: metadata(["peer": "\(holder)"]))

@@ -156,7 +156,7 @@ package final class Repairer: BackgroundWorker {
         let isServingClients =
             !environment.storage.store.rootsBeingRead.isEmpty
             || state.allOpenUploads.contains {
-                if case .repair = $0.options.purpose { false } else { true }
+                if case .repair = $0.options.purpose { false } else { state.isProgressing($0) }
             }
         let (backlog, lanes) = shared.withLock { shared in
             shared.isServingClients = isServingClients

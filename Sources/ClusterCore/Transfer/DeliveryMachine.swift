@@ -7,7 +7,7 @@ import ShardPlanner
 /// It works in rounds: store the missing files, then either reallocate or propose the receipts.
 package struct DeliveryMachine: Sendable {
     private enum Phase {
-        case storing, avoidingUnreachable, replacingFailed, sealing
+        case storing, reserving, avoidingUnreachable, replacingFailed, sealing
     }
 
     private static let roundLimit = 13
@@ -97,6 +97,12 @@ package struct DeliveryMachine: Sendable {
         }
         roundCount += 1
         guard let reservation = state.reservation(upload, number: number) else { return aborted }
+        guard !reservation.peers.isEmpty else {
+            // The reservation was released while this peer counted as down. The holders that have
+            // refused the shard since then have not failed.
+            (phase, failed, suspected) = (.reserving, [], [])
+            return reallocate(excluding: [])
+        }
         targets = Self.allTargets(of: reservation)
         if fragments.isEmpty, let scheme = state.upload(upload)?.options.policy.erasure {
             // The shard was reserved as fragments but turned out too small for coding.
@@ -146,7 +152,9 @@ package struct DeliveryMachine: Sendable {
     /// - Returns: `nil` to begin another round.
     private mutating func continueRound(in state: PinsetState) -> [Action]? {
         guard pending.isEmpty else { return [] }
-        guard phase == .storing else { return nil }
+        guard phase == .storing, state.reservation(upload, number: number)?.peers != [] else {
+            return nil
+        }
         if roundLostPeer {
             suspected.formUnion(
                 state.withDisks(roundFailedOwners.subtracting(roundRespondingOwners)))

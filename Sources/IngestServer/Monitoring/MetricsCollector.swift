@@ -50,7 +50,7 @@ struct MetricsCollector: Sendable {
         metrics.set(.fragments, holders.reduce(0) { $0 + state.fileCounts(on: $1.peer).fragments })
         metrics.set(.appliedIndex, Int(clamping: state.appliedIndex.rawValue))
         // As in GET /uploads, index, compaction and spare uploads are internal.
-        let uploads = state.allOpenUploads.map(\.options).filter {
+        let uploads = state.allOpenUploads.filter(\.isWritable).map(\.options).filter {
             $0.purpose != .index && $0.purpose != .compaction && !$0.isSpare
         }
         metrics.set(.openUploads, uploads.count { $0.coordinator == localID })

@@ -72,7 +72,7 @@ struct DiskRoutes: Sendable {
             return nil
         }
         if let obstacle { throw Problem(.conflict, obstacle) }
-        try await driver.releaseSpareUploads(on: [holder.peer])
+        try await driver.releaseIdleReservations(on: [holder.peer])
         guard try await self.holder(text).reservedByteCount == 0 else {
             throw Problem(
                 .conflict, "uploads in progress have reserved space on \(subject); retry later")

@@ -98,11 +98,11 @@ struct MemberRoutes: Sendable {
                 discard its replicas with `ingest-cli peers rm --accept-loss` (accept-loss=true)
                 """)
         }
-        try await driver.releaseSpareUploads(on: driver.read { $0.withDisks([member]) })
+        try await driver.releaseIdleReservations(on: driver.read { $0.withDisks([member]) })
         // Nobody else can end them, and what they reserved would keep the peer.
         let (orphans, isPromised) = try await driver.read { state in
             (
-                state.allOpenUploads.filter { $0.options.coordinator == member }.map(\.id),
+                state.allOpenUploads.filter { $0.isWritable && $0.options.coordinator == member },
                 state.isPromisedToOthers(member)
             )
         }
@@ -112,13 +112,8 @@ struct MemberRoutes: Sendable {
                 "uploads in progress have reserved space on peer \(member); retry later")
         }
         for upload in orphans {
-            do {
-                try await driver.perform(
-                    .abortUpload(upload, reason: "peer \(member), which took it, was removed"))
-            } catch let error as CommandRefused {
-                // It has ended by itself.
-                guard case .uploadEnded = error.refusal else { throw error }
-            }
+            try await driver.performUnlessEnded(
+                upload.abandonment(reason: "peer \(member), which took it, was removed"))
         }
         try await driver.perform(.forgetPeer(member, acceptingLoss: acceptsLoss))
         return Response(status: .noContent)

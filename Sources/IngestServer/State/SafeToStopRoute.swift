@@ -43,7 +43,7 @@ struct SafeToStopRoute: Sendable {
         let roots = Set(stopped.flatMap { state.roots(unreadableWithout: $0, offline: absent) })
         let drafts = Set(stopped.flatMap { state.drafts(unreadableWithout: $0, offline: absent) })
         // Background jobs start again by themselves.
-        let uploads = state.allOpenUploads.map(\.options).count {
+        let uploads = state.allOpenUploads.filter(state.isProgressing).map(\.options).count {
             stopped.contains($0.coordinator) && $0.purpose != .index && $0.purpose != .compaction
                 && !($0.isSpare && offline.contains($0.coordinator))
         }

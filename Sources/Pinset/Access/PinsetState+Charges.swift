@@ -34,8 +34,9 @@ extension PinsetState {
         let own = Charge(recordOf: options) + Charge(overheadByteCount: overhead(ofLayout: id))
         // An additional root of a CAR has only shards of the open upload that is its base.
         if let base = options.base, openUploads.contains(base) { return own }
+        let hasOnlyOwnShards = uploads[id]?.lease.map { $0.firstReusedNumber == nil } == true
         guard manifests[id]?.entries.count ?? 0 > placements.groupCount,
-            !options.sources.contains(where: openUploads.contains)
+            hasOnlyOwnShards || !options.sources.contains(where: openUploads.contains)
         else {
             return own + charge(ofShards: shardCIDs(ofUpload: id), addedWith: options)
         }
@@ -212,7 +213,7 @@ extension PinsetState {
     /// Only the coordinator knows how much of a reservation is filled, so all of it counts.
     private func charge(ofReservationsOf upload: UploadRecord) -> Charge {
         var charge = Charge()
-        for reservation in manifests[upload.id]?.reservations ?? [] {
+        for reservation in reservations(of: upload.id) where !reservation.peers.isEmpty {
             charge.overheadByteCount.addClamping(Charge.itemByteCount)
             for _ in 0..<(upload.options.policy.erasure?.dataCount ?? 1) {
                 charge.overheadByteCount.addClamping(reservation.byteCount)

@@ -42,7 +42,7 @@ extension Command {
             .switchLayouts, .attachIndex, .discardIndex, .beginRepair, .finishRepair, .retireForms,
             .confirmDropped, .markDamaged, .markWhole, .dropDamaged, .dropSurplus,
             .disk(.markDamaged), .catalog(.mergeDraft), .catalog(.switchLayers),
-            .catalog(.openAndReserve), .catalog(.confirmDrops), .attributed:
+            .catalog(.openAndReserve), .catalog(.confirmDrops), .attributed, .lease:
             false
         default: true
         }

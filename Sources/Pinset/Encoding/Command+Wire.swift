@@ -34,6 +34,7 @@ extension Command {
         case sealFragments = 26
         case reuseShards = 27
         case commitUploads = 28
+        case lease = 29
         case unpin = 32
         case expirePins = 33
         case removeRoot = 34
@@ -119,6 +120,7 @@ extension Command {
         case .expireMaintenance:
             self = .expireMaintenance(try fields.take("peer"), until: try fields.take("until"))
         case .setDemoted: self = .setDemoted(try fields.take("peer"), try fields.take("demoted"))
+        case .lease: self = .lease(try fields.take("command"))
         case .disk: self = .disk(try fields.take("command"))
         case .catalog: self = .catalog(try fields.take("command"))
         case .switchLayouts:
@@ -256,6 +258,9 @@ extension Command {
             number = .setDemoted
             fields.put("peer", peer)
             fields.put("demoted", isDemoted)
+        case .lease(let command):
+            number = .lease
+            fields.put("command", command)
         case .disk(let command):
             number = .disk
             fields.put("command", command)

@@ -111,6 +111,7 @@ extension UploadRecord {
         fields.put("result", optional: result)
         fields.put("baseLayers", nonEmpty: stackedBaseLayers)
         fields.put("sourceLayers", nonEmpty: sourceLayers)
+        fields.put("lease", optional: lease)
         switch phase {
         case .open: break
         case .committed(let root, let at):
@@ -135,6 +136,7 @@ extension UploadRecord {
         result = try fields.takeOptional("result")
         stackedBaseLayers = try fields.takeOptional("baseLayers") ?? []
         sourceLayers = try fields.takeOptional("sourceLayers") ?? []
+        lease = try fields.takeOptional("lease")
         if let completedAt: LogTime = try fields.takeOptional("completedAt") {
             phase = .completed(at: completedAt)
         } else if let endedAt: LogTime = try fields.takeOptional("endedAt") {

@@ -29,7 +29,7 @@ extension PinsetState {
         case .remove(let holder, let acceptingLoss):
             try checkHolder(holder)
             try checkRemoval(of: [holder], named: holder, acceptingLoss: acceptingLoss)
-            if peers[holder]?.isMember == false { try abortUploads(coordinatedBy: [holder]) }
+            if peers[holder]?.isMember == false { abandonUploads(coordinatedBy: [holder]) }
             removeHolder(holder)
         case .markDamaged(let holder, let files):
             for file in files {
@@ -86,7 +86,7 @@ extension PinsetState {
         try checkStorage(join.storageID, of: join.disk, capacityByteCount: join.capacityByteCount)
         if let known = peers[join.disk] {
             try checkAttachment(join, of: known)
-            if known.owner != owner.peer { try abortUploads(coordinatedBy: [join.disk]) }
+            if known.owner != owner.peer { abandonUploads(coordinatedBy: [join.disk]) }
         } else {
             var record = PeerRecord(
                 PeerJoin(peer: join.disk, name: "", storageID: join.storageID, capacityByteCount: 0)

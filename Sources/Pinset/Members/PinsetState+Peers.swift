@@ -66,7 +66,7 @@ extension PinsetState {
         try checkMember(peer)
         let ids = withDisks([peer])
         try checkRemoval(of: ids, named: peer, acceptingLoss: acceptingLoss)
-        try abortUploads(coordinatedBy: ids)
+        abandonUploads(coordinatedBy: ids)
         for id in ids.sorted() { loseCopies(of: id) }
         for id in ids { removeRecord(id) }
         updateSites()
@@ -93,11 +93,12 @@ extension PinsetState {
         }
     }
 
-    /// No other peer can complete these uploads.
-    mutating func abortUploads(coordinatedBy ids: Set<PeerID>) throws(Refusal) {
-        for upload in allOpenUploads where ids.contains(upload.options.coordinator) {
+    /// Aborts the uploads of these coordinators, but keeps the sealed shards of resumable ones.
+    mutating func abandonUploads(coordinatedBy ids: Set<PeerID>) {
+        for upload in allOpenUploads
+        where upload.isWritable && ids.contains(upload.options.coordinator) {
             let peer = upload.options.coordinator
-            try abortUpload(upload.id, reason: "peer \(peer), which took it, was removed")
+            abandon(upload, reason: "peer \(peer), which took it, was removed")
         }
     }
 

@@ -143,6 +143,12 @@ extension PinsetState {
             if upload.isOpen, manifest == nil || manifest?.root != nil {
                 findings.append("open upload \(upload.id) has no manifest of its own")
             }
+            if let next = upload.successor,
+                !openUploads.contains(next)
+                    || uploads[next]?.predecessors.contains(upload.id) != true
+            {
+                findings.append("upload \(upload.id) has outlived its successor")
+            }
         }
         let ended = uploads.values.filter { !$0.isOpen }
         if Set(endedUploads) != Set(ended.map(\.id)) || endedUploads.count != ended.count {

@@ -28,11 +28,11 @@ extension PinsetState {
     /// shards and root record, whereas peers set aside the files that the state does not know.
     ///
     /// - Returns: The uploads of clients among them.
-    package mutating func forgetOpenUploads() throws(Refusal) -> [UploadRecord] {
+    package mutating func forgetOpenUploads() -> [UploadRecord] {
         let (open, forgotten) = (allOpenUploads, openUploads.union(detached))
         let (earlierDrops, earlierMembers) = (drops, allRecords)
         releaseBudget = .max
-        for upload in open { try abortUpload(upload.id, reason: "") }
+        for upload in open { discardUpload(upload.id, reason: "") }
         _ = releaseShards()
         regroup()
         drops = earlierDrops

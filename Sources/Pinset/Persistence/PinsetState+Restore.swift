@@ -118,7 +118,7 @@ extension PinsetState {
     ) throws(WireError) {
         for upload in uploads.values where upload.isOpen {
             openUploads.insert(upload.id)
-            try restore(Manifest(opening: upload.options), of: upload.id)
+            try restore(Manifest(opening: upload), of: upload.id)
         }
         for root in roots.values { try restoreLayouts(of: root, isPinned: true) }
         for removed in removedRoots.values {

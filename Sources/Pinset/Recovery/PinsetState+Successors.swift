@@ -22,7 +22,7 @@ extension PinsetState {
             throw .peerHoldsShards(
                 former, copies: old.copyCount, reservedByteCount: old.reservedByteCount)
         }
-        try abortUploads(coordinatedBy: withDisks([former]))
+        abandonUploads(coordinatedBy: withDisks([former]))
         for disk in allRecords where disk.disk?.owner == former {
             updatePeer(disk.peer) {
                 $0.disk?.owner = successor

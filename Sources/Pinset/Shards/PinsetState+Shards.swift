@@ -8,6 +8,7 @@ extension PinsetState {
     ) throws(Refusal) -> Outcome {
         let reservation = try openReservation(id, number)
         if case .repair = uploads[id]?.options.purpose { throw .wrongPurpose(of: id) }
+        guard !reservation.peers.isEmpty else { throw .tooFewReceipts(found: 0, required: 1) }
         try check(description, reservedByteCount: reservation.byteCount, in: id)
         try check(receipts, of: description, against: reservation)
         guard let asked = manifests[id]?.policy.redundancy else { throw .unknownUpload(id) }

@@ -55,9 +55,11 @@ struct Manifest: Equatable, Sendable {
         self.isIndex = isIndex
     }
 
-    init(opening options: UploadOptions) {
+    init(opening upload: UploadRecord) {
+        let options = upload.options
         // An upload without a shard limit ends right after its only shard is sealed.
-        let isLong = options.shardLimitByteCount != nil || options.reusesShards
+        let isLong =
+            options.shardLimitByteCount != nil || options.reusesShards || upload.lease != nil
         self.init(
             policy: options.policy, owner: .upload(wantsRepair: isLong),
             isIndex: options.purpose == .index)

@@ -151,7 +151,7 @@ extension PinsetState {
         }
     }
 
-    private mutating func setReservation(
+    mutating func setReservation(
         _ id: UploadID, _ number: Int, _ reservation: Reservation
     ) {
         manifests[id]?.set(.reserved(reservation), at: number)

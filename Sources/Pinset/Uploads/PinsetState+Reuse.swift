@@ -84,6 +84,10 @@ extension PinsetState {
         let replaced = options.purpose == .compaction ? Set(options.sources) : []
         for cid in cids { try checkReuse(of: cid, from: layers, replacing: replaced, by: id) }
         truncate(id, to: start)
+        if upload.lease != nil, upload.lease?.firstReusedNumber == nil {
+            uploads[id]?.lease?.firstReusedNumber = start
+            dirty.uploads.append(id)
+        }
         for (offset, cid) in cids.enumerated() {
             addUse(ShardUse(upload: id, number: start + offset), of: cid)
         }

@@ -40,7 +40,7 @@ extension PinsetState {
         upload.stackedBaseLayers = options.base.flatMap { stacks[$0]?.layers } ?? []
         upload.sourceLayers = options.sources.flatMap(layers(of:))
         uploads[id] = upload
-        manifests[id] = Manifest(opening: options)
+        manifests[id] = Manifest(opening: upload)
         openUploads.insert(id)
         dirty.uploads.append(id)
     }
@@ -100,8 +100,7 @@ extension PinsetState {
     @discardableResult
     mutating func abortUpload(_ id: UploadID, reason: String) throws(Refusal) -> Outcome {
         _ = try openRecord(id)
-        _ = releaseManifest(id)
-        end(id, .aborted(reason: reason, at: logTime))
+        discardUpload(id, reason: reason)
         return .done
     }
 
@@ -151,7 +150,7 @@ extension PinsetState {
     /// The record of an upload that may go on.
     func openRecord(_ id: UploadID) throws(Refusal) -> UploadRecord {
         guard let upload = uploads[id] else { throw .unknownUpload(id) }
-        switch upload.phase {
+        switch upload.coordinatorPhase {
         case .open: return upload
         case .committed, .completed: throw .uploadEnded(id, committed: true)
         case .aborted: throw .uploadEnded(id, committed: false)
@@ -168,7 +167,11 @@ extension PinsetState {
         uploads[id]?.phase = phase
         uploads[id]?.endedIndex = appliedIndex
         openUploads.remove(id)
-        endedUploads.append(id)
+        // The uploads that one command ends are ordered by ID, as they are after a restart.
+        let later = endedUploads.reversed().prefix {
+            clusterVersion >= 6 && uploads[$0]?.endedIndex == appliedIndex && $0 > id
+        }
+        endedUploads.insert(id, at: endedUploads.count - later.count)
         dirty.uploads.append(id)
         effects.changes.endedUploads.insert(id)
         let held = uploads[id]?.heldLayers ?? []
@@ -176,6 +179,9 @@ extension PinsetState {
         uploads[id]?.sourceLayers = []
         for layer in held where manifests[layer]?.owner == .base && !isInStack(layer) {
             _ = releaseManifest(layer)
+        }
+        for previous in uploads[id]?.predecessors.reversed() ?? [] {
+            discardUpload(previous, reason: uploads[previous]?.lease?.fence?.reason ?? "")
         }
     }
 

@@ -153,6 +153,8 @@ package struct UploadRecord: Equatable, Sendable {
     var stackedBaseLayers: [UploadID] = []
     /// The layers that the sources had when the upload opened. Both are empty once it has ended.
     var sourceLayers: [UploadID] = []
+    /// Set for a resumable upload, from cluster version 6 on.
+    package var lease: UploadLease?
 
     package var isOpen: Bool { phase == .open }
 

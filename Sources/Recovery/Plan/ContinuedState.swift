@@ -30,7 +30,7 @@ struct ContinuedState {
         switch origin {
         case .backup:
             suspended = SuspendedDeletions(in: &state, at: now)
-            interrupted = try state.forgetOpenUploads()
+            interrupted = state.forgetOpenUploads()
         case .survivor(let records):
             do { missed = try MissedWrites(of: older, in: records) } catch { failure = error }
             state = missed?.state ?? older
