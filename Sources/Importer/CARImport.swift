@@ -165,6 +165,11 @@ package struct CARImport {
         try expect(facts.links)
     }
 
+    /// Whether the block has been added, under either CID version.
+    package func contains(_ cid: CID) throws(CARImportError) -> Bool {
+        try lookup(keys.key(of: cid.asV1))?.isPresent == true
+    }
+
     /// Says what the roots are, once all blocks were added.
     ///
     /// - Throws: `missingRoot` or `missingBlock` when something below a root was not added.

@@ -73,6 +73,9 @@ final class ArchiveImport {
     private func store(_ section: CARReader.Section) async throws {
         let added = try section.block.withUnsafeBytes { try completeness!.add(section.cid, $0) }
         guard case .new(let facts) = added else { return }
+        if !facts.links.isEmpty {
+            try sink.inherited?.note(facts.links, of: section.cid, bytes: section.block)
+        }
         // The sink suspends, and an array's address is valid only inside `withUnsafeBytes`.
         let copy = UnsafeMutableRawBufferPointer.allocate(
             byteCount: section.block.count, alignment: 16)
@@ -92,11 +95,14 @@ final class ArchiveImport {
         while verifier.pendingBatchCount > 0 { try await storeOldestBatch() }
         try reader.finish()
         guard !declaredRoots.isEmpty else { throw CARImportError.noRoots }
+        try await adoptInheritedLeaves()
         if completeness?.mayMissBlocks == true {
             if sink.hasBase {
                 try await completeFromBase()
             } else if sink.mayReadStoredBlocks {
                 try await completeFromStore()
+            } else if sink.inherited != nil {
+                try await takeMissingBlocks()
             }
         }
         // The placeholder comes first, and is pinned only if there is no other root.
@@ -109,6 +115,16 @@ final class ArchiveImport {
             fileByteCount: UInt64(root.fileByteCount ?? 0), kind: root.kind ?? .file)
         try await sink.entryDone(entry)
         return entry
+    }
+
+    /// The leaves that the client omitted because an earlier upload has them count as part of the CAR.
+    private func adoptInheritedLeaves() async throws {
+        try await sink.adoptOmittedLeaves { cid in
+            // The description of a root needs its bytes.
+            try completeness?.contains(cid) == false && completeness?.isRoot(cid) == false
+        } _: { cid in
+            try completeness?.addAgain(cid, CARImport.Facts(links: [], roots: []))
+        }
     }
 
     /// Takes each block that the root reaches, and the CAR omits, from the base.
@@ -147,7 +163,12 @@ final class ArchiveImport {
     /// Copies each block that a root reaches, and the CAR omits, from wherever the cluster has it.
     private func completeFromStore() async throws {
         while let missing = try completeness?.nextMissingBlock() {
+            if try await sink.inherited?.verified(missing) != nil {
+                try await take(missing)
+                continue
+            }
             guard let bytes = try await sink.copyStoredBlock(missing) else {
+                if sink.inherited != nil { throw BaseError.blockMissing(missing) }
                 try completeness!.reject(missing)
             }
             try bytes.withUnsafeBytes { try completeness?.descend(into: missing, $0) }
@@ -182,10 +203,12 @@ final class ArchiveImport {
         case .block(let cid, let byteCount, let facts):
             guard completeness != nil else { throw ImportRecordError(offset: 0) }
             try completeness!.addAgain(cid, facts)
+            try sink.inherited?.note(facts.links, of: cid, bytes: nil)
             try await sink.putAgain(cid, blockByteCount: byteCount)
         case .node(let cid, let bytes):
             guard completeness != nil else { throw ImportRecordError(offset: 0) }
             _ = try bytes.withUnsafeBytes { try completeness?.add(cid, $0) }
+            try sink.inherited?.note([], of: cid, bytes: bytes)
             try await sink.putAgain(cid, bytes: bytes)
         }
     }

@@ -1,5 +1,7 @@
+import ClusterCore
 import Foundation
 import Logging
+import PeerRuntime
 import Pinset
 import PosixIO
 import ShardPlanner
@@ -56,7 +58,7 @@ package actor OpenUploads {
             leave(id)
         }
         await freeMemory()
-        let engine = try await maker.open(id, opening)
+        let engine = try await maker.open(id, opening, leaseSeconds: Int(leaseSeconds(opening)))
         resources[id] = UploadResource(id: id, maker: maker, engine: engine)
         return id
     }
@@ -161,6 +163,15 @@ package actor OpenUploads {
         }
     }
 
+    /// An upload that was opened before cluster version 6 has its lease only in the journal.
+    private func recordLease(of id: UploadID, seconds: Int) async throws {
+        let driver = maker.peer.driver
+        guard try await driver.read({ $0.clusterVersion >= 6 && $0.upload(id)?.lease == nil }),
+            try await maker.opening(of: id).isLocalJob != true
+        else { return }
+        try await driver.performUnlessEnded(.lease(.grant(id, leaseSeconds: seconds)))
+    }
+
     private func lookAtJournals() async {
         let present = maker.peer.storage.journals.uploads
         leases = leases.filter { present.contains($0.key) }
@@ -170,6 +181,7 @@ package actor OpenUploads {
                 switch try await maker.state(of: id) {
                 case .open(let untouchedSeconds):
                     let lease = await leaseSeconds(of: id)
+                    try await recordLease(of: id, seconds: Int(lease))
                     guard untouchedSeconds > lease, userCounts[id] == nil else { continue }
                     maker.log.notice("aborting an abandoned upload", metadata: ["upload": "\(id)"])
                     try await using(id) {

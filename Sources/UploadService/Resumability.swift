@@ -34,6 +34,12 @@ enum Resumability {
         }
     }
 
+    /// Whether the upload relied on a stored block that is gone, so that sending it would succeed.
+    static func isBlockMissing(_ error: any Error) -> Bool {
+        if case .shardNotReusable = (error as? CommandRefused)?.refusal { return true }
+        return (error as? any CodedError)?.errorCode == .baseBlockMissing
+    }
+
     /// Whether no replay can reach the end of the journal.
     static func isDataLost(after error: any Error) -> Bool {
         switch error {

@@ -50,7 +50,7 @@ struct SiblingPins {
     /// The plan has no quota, because the first root's upload checks it after each further root.
     private func siblingPlan() -> CommitMachine.Plan {
         var options = plan.options
-        options.base = plan.upload
+        (options.base, options.sources) = (plan.upload, [])
         options.expectedByteCount = nil
         // Pins with one name are versions of a dataset, and pruning would remove all but one.
         options.name = ""

@@ -18,7 +18,7 @@ struct UploadEdit {
     /// - Parameter plan: Of the upload that has the payload.
     init(_ target: UploadTarget, plan: CommitMachine.Plan, editor: DatasetEditor) {
         var options = plan.options
-        (options.base, options.expectedByteCount) = (nil, nil)
+        (options.base, options.sources, options.expectedByteCount) = (nil, [], nil)
         self.editor = editor
         path = target.path
         destination = EditDestination(

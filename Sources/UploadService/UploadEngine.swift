@@ -150,9 +150,12 @@ final class UploadEngine: @unchecked Sendable {
     }
 
     /// Gives the upload up.
-    func abort(reason: String) async {
+    ///
+    /// - Parameter isRepeatable: The client can continue with the shards that this upload inherited.
+    func abort(reason: String, isRepeatable: Bool = false) async {
         await content.abandon()
-        await session.abort(reason: reason)
+        guard isRepeatable else { return await session.abort(reason: reason) }
+        await session.abortKeepingInheritance(reason: reason)
     }
 
     /// - Returns: The error that cut the body, if any.

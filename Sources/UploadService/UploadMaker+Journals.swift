@@ -10,7 +10,9 @@ import ShardStorage
 
 /// Opens, loads and removes resumable uploads.
 extension UploadMaker {
-    func open(_ id: UploadID, _ opening: UploadOpening) async throws -> UploadEngine {
+    func open(_ id: UploadID, _ opening: UploadOpening, leaseSeconds: Int) async throws
+        -> UploadEngine
+    {
         let parameters = try opening.parameters()
         if parameters.format == .tar {
             // Earlier releases cannot read its journal.
@@ -18,10 +20,13 @@ extension UploadMaker {
         }
         return try await withNewSession(
             id, parameters, author: opening.author, expectedByteCount: opening.length,
-            isResumable: true, log: log
+            isResumable: true, leaseSeconds: opening.isLocalJob == true ? nil : leaseSeconds,
+            continuing: opening.predecessor.flatMap { UploadID($0) }, log: log
         ) { session in
             var opening = opening
-            opening.base = session.baseSelection
+            (opening.base, opening.inherited) = (
+                session.baseSelection, session.inherited?.selection
+            )
             opening.isIndexed = session.isIndexed ? true : nil
             let content = try makeContent(parameters, opening, session)
             let bytes = Array(try JSONEncoder().encode(opening))
@@ -37,7 +42,7 @@ extension UploadMaker {
             do {
                 try await journalQuota.admit(bytes.count, for: session)
             } catch {
-                await session.abort(reason: "\(error)")
+                await session.abortKeepingInheritance(reason: "\(error)")
                 try await forget(id)
                 throw error
             }
@@ -110,7 +115,7 @@ extension UploadMaker {
 
     /// Whether an upload came, or comes, as one request, which cannot be gone on with.
     package func isSingleRequest(_ id: UploadID) async throws -> Bool {
-        switch try await record(of: id)?.phase {
+        switch try await record(of: id)?.coordinatorPhase {
         case .open, .committed, .completed: !peer.storage.journals.uploads.contains(id)
         case .aborted, nil: false
         }
@@ -119,7 +124,7 @@ extension UploadMaker {
     /// How an upload with a journal is doing.
     func state(of id: UploadID) async throws -> State {
         guard let record = try await record(of: id) else { return .forgotten }
-        switch record.phase {
+        switch record.coordinatorPhase {
         case .aborted, .completed: return .forgotten
         case .committed: return .ended
         case .open: break
@@ -195,7 +200,7 @@ extension UploadMaker {
         peer.claims.uploadEnded(id)
     }
 
-    /// Ends an upload whose journal is of no use.
+    /// Aborts an upload that is not in memory.
     func abort(_ id: UploadID, reason: String) async throws {
         try await checkIsOpen(id)
         try await peer.driver.perform(.abortUpload(id, reason: reason))
@@ -206,7 +211,7 @@ extension UploadMaker {
         guard let record = try await record(of: id) else {
             throw UploadServiceError.notFound(id)
         }
-        switch record.phase {
+        switch record.coordinatorPhase {
         case .committed(let root, _):
             throw UploadServiceError.complete(id, root: root)
         case .completed: throw UploadServiceError.notFound(id)
@@ -232,8 +237,13 @@ extension UploadMaker {
         if let selection = opening.base { base = try await bases.load(selection, heldBy: id) }
         let token = try await owners.token(
             author: opening.author, owner: options.owner, name: options.name)
+        var inherited: InheritedBlocks?
+        if let selection = opening.inherited {
+            inherited = try await inheritedBlocks(of: selection)
+        }
         let session = makeSession(
-            id, options, parameters, token: token, base: base, isIndexed: opening.isIndexed == true,
+            id, options, parameters, token: token, base: base, inherited: inherited,
+            isIndexed: opening.isIndexed == true,
             isResumable: true, log: log)
         return UploadEngine(
             opening, content: try makeContent(parameters, opening, session), session: session,

@@ -49,19 +49,27 @@ package struct UploadMaker: Sendable {
     /// Creates a session for `open` to open. Starts over if the base's layout was replaced meanwhile.
     func withNewSession<Upload>(
         _ id: UploadID, _ parameters: AddParameters, author: String?, expectedByteCount: Int?,
-        isResumable: Bool, log: Logger, open: (UploadSession) async throws -> Upload
+        isResumable: Bool, leaseSeconds: Int? = nil, continuing predecessor: UploadID? = nil,
+        log: Logger, open: (UploadSession) async throws -> Upload
     ) async throws -> Upload {
         var (options, token) = try await admit(parameters, author: author)
         // With a base only new blocks need capacity, and their amount is not known yet.
         options.expectedByteCount = parameters.base == nil ? expectedByteCount : nil
+        var inherited: InheritedBlocks?
+        if let predecessor {
+            inherited = try await inheritedBlocks(of: predecessor, owner: options.owner)
+            options.sources = [predecessor]
+            // A partial CAR has only new blocks. Any other body may repeat the stored ones.
+            if parameters.totals.fileCount == nil { options.expectedByteCount = nil }
+        }
         var attempt = 1
         while true {
             let base = try await base(parameters, for: token)
             options.base = base?.layout
             let isIndexed = try await peer.driver.read { $0.clusterVersion >= 2 }
             let session = makeSession(
-                id, options, parameters, token: token, base: base, isIndexed: isIndexed,
-                isResumable: isResumable,
+                id, options, parameters, token: token, base: base, inherited: inherited,
+                isIndexed: isIndexed, isResumable: isResumable, leaseSeconds: leaseSeconds,
                 log: log)
             do {
                 return try await open(session)
@@ -100,12 +108,14 @@ package struct UploadMaker: Sendable {
 
     func makeSession(
         _ id: UploadID, _ options: UploadOptions, _ parameters: AddParameters, token: TokenRecord?,
-        base: UploadBase?, isIndexed: Bool, isResumable: Bool, buffers: Bool = false, log: Logger
+        base: UploadBase?, inherited: InheritedBlocks? = nil, isIndexed: Bool, isResumable: Bool,
+        leaseSeconds: Int? = nil, buffers: Bool = false, log: Logger
     ) -> UploadSession {
         var plan = plan(id, options, parameters, token: token)
-        plan.isResumable = isResumable
+        (plan.isResumable, plan.leaseSeconds) = (isResumable, leaseSeconds)
         let session = UploadSession(
-            plan, in: peer, reader: bases.reader, base: base, isIndexed: isIndexed,
+            plan, in: peer, reader: bases.reader, base: base, inherited: inherited,
+            isIndexed: isIndexed,
             buffers: buffers, totals: parameters.totals, log: log)
         session.mayReadStoredBlocks = token?.mayListAllPins ?? !owners.hasAccessControl
         session.mayCreatePlainPins = token?.isRestricted != true

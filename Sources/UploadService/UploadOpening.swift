@@ -19,6 +19,11 @@ package struct UploadOpening: Codable, Sendable {
     /// Set when the upload opens at cluster version 2, whose journals allow building the index.
     var isIndexed: Bool?
     var base: BaseSelection?
+    /// The upload whose sealed shards this one takes over.
+    package var predecessor: String?
+    var inherited: InheritedSelection?
+    /// The upload belongs to a job on this peer, so no client could continue it elsewhere.
+    var isLocalJob: Bool?
     /// The ID of the token whose rights the upload has. Releases up to 0.2.0 recorded only the owner.
     package var author: String?
     /// See `FetchJob.attributeSource`.
@@ -53,7 +58,7 @@ package struct UploadOpening: Codable, Sendable {
             }
         }
         return query(self) == query(other) && filename == other.filename
-            && boundary == other.boundary
+            && boundary == other.boundary && predecessor == other.predecessor
             && (length == nil || other.length == nil || length == other.length)
     }
 }

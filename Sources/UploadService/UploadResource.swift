@@ -246,7 +246,7 @@ package actor UploadResource {
             maker.log.error(
                 "cannot resume upload; aborting it",
                 metadata: ["upload": "\(id)", "error": "\(reason)"])
-            try await maker.abort(id, reason: reason)
+            try await maker.abandon(id, reason: reason)
             try await maker.forget(id)
             throw UploadServiceError.resumeDataLost(reason: reason)
         }
@@ -265,7 +265,7 @@ package actor UploadResource {
         if error is UploadInterrupted { return }
         self.engine = nil
         guard Resumability.isPermanent(error) else { return await engine.suspend() }
-        await engine.abort(reason: "\(error)")
+        await engine.abort(reason: "\(error)", isRepeatable: Resumability.isBlockMissing(error))
         do {
             try await maker.forget(id)
         } catch {

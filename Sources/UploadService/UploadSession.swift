@@ -24,6 +24,8 @@ final class UploadSession: BlockSink {
     private let reader: BlockReader
     private var storedBlocks: DatasetReader?
     private let base: UploadBase?
+    /// The blocks of the upload that this one continues.
+    let inherited: InheritedBlocks?
     /// Set once the version is known to be a stack, or the payload to list only its new blocks:
     /// the bytes of the subtrees that it omits whole.
     private var provenByteCount: Int?
@@ -49,11 +51,12 @@ final class UploadSession: BlockSink {
     ///   with the new directory nodes, or with concurrent writes to the draft.
     init(
         _ plan: CommitMachine.Plan, in environment: CommitEnvironment, reader: BlockReader,
-        base: UploadBase?,
+        base: UploadBase?, inherited: InheritedBlocks? = nil,
         isIndexed: Bool, buffers: Bool = false, totals: AddParameters.Totals, log: Logger
     ) {
         self.reader = reader
         self.base = base
+        self.inherited = inherited
         self.totals = totals
         self.log = log
         peer = environment
@@ -70,7 +73,11 @@ final class UploadSession: BlockSink {
     var isIndexed: Bool { layer.index != nil }
     var hasBase: Bool { base != nil }
     var baseSelection: BaseSelection? { base?.selection }
-    var reuseChecksum: UInt64? { base?.checksum }
+    var reuseChecksum: UInt64? {
+        inherited.map { $0.checksum ^ (base?.checksum ?? 0) } ?? base?.checksum
+    }
+    /// The bytes of the blocks that the base lacks, whichever upload has stored them.
+    private var storedByteCount: Int { writer.storedByteCount + (inherited?.takenByteCount ?? 0) }
     var ownerWithQuota: String? {
         writer.plan.quotaByteCount == nil ? nil : writer.plan.options.owner
     }
@@ -80,7 +87,7 @@ final class UploadSession: BlockSink {
         do {
             try await base?.follow(id)
         } catch {
-            await writer.abort(reason: "\(error)")
+            await abortKeepingInheritance(reason: "\(error)")
             throw error
         }
     }
@@ -99,12 +106,15 @@ final class UploadSession: BlockSink {
     // MARK: Blocks
 
     func put(_ cid: CID, _ block: BlockBytes) async throws {
-        guard let base else { return try await layer.put(cid, block) }
+        guard base != nil || inherited != nil else { return try await layer.put(cid, block) }
         guard try layer.isNew(cid) else { return }
-        guard let reused = try await base.take(cid) else {
-            return try await layer.store(cid, block)
+        if let reused = try await base?.take(cid) {
+            layer.list(cid, at: reused, bytes: block.unframed)
+        } else if let stored = try inherited?.find(cid, byteCount: block.byteCount) {
+            adopt(cid, stored, bytes: block.unframed)
+        } else {
+            try await layer.store(cid, block)
         }
-        layer.list(cid, at: reused, bytes: block.unframed)
     }
 
     func putAgain(_ cid: CID, blockByteCount: Int) async throws {
@@ -115,12 +125,19 @@ final class UploadSession: BlockSink {
         try await replay(cid, byteCount: bytes.count, bytes: bytes)
     }
 
-    /// Takes a block that the client omitted from the base. Call it once per block.
+    /// Takes a block that the client omitted, from the base or the inherited shards. Call it once per
+    /// block.
     ///
     /// - Returns: The block's bytes if they are needed or may contain links.
     func reuse(_ cid: CID, needsBytes: Bool) async throws -> [UInt8]? {
         guard let base, let block = try await base.take(cid) else {
-            throw BaseError.blockMissing(cid)
+            guard let inherited, let stored = try await inherited.verified(cid) else {
+                throw BaseError.blockMissing(cid)
+            }
+            let bytes =
+                needsBytes || !stored.isLeaf ? try await inherited.bytes(of: cid, stored) : nil
+            (bytes ?? []).withUnsafeBytes { adopt(cid, stored, bytes: bytes == nil ? nil : $0) }
+            return bytes
         }
         guard needsBytes || !block.isLeaf else {
             layer.list(cid, at: block, bytes: nil)
@@ -129,6 +146,27 @@ final class UploadSession: BlockSink {
         let bytes = try await base.bytes(of: block)
         bytes.withUnsafeBytes { layer.list(cid, at: block, bytes: $0) }
         return bytes
+    }
+
+    /// Takes the inherited leaves that received blocks link to, and that neither the client nor the
+    /// base has supplied.
+    func adoptOmittedLeaves(where isMissing: (CID) throws -> Bool, _ adopted: (CID) throws -> Void)
+        async throws
+    {
+        // A node in an incomplete base can link to a block that the base lacks.
+        try await inherited?.forEachOmittedLeaf(trustsLinks: base?.selection.isComplete != false) {
+            cid in
+            guard try isMissing(cid) else { return false }
+            return try await base?.contains([cid]) != [true]
+        } _: { cid, block in
+            adopt(cid, block, bytes: nil)
+            try adopted(cid)
+        }
+    }
+
+    private func adopt(_ cid: CID, _ block: InheritedBlocks.Block, bytes: UnsafeRawBufferPointer?) {
+        inherited?.take(cid, block)
+        layer.adopt(cid, in: block.shard, at: block.extent, bytes: bytes)
     }
 
     /// Stores a block that the client omitted and another pin has. Call it once per block.
@@ -181,7 +219,7 @@ final class UploadSession: BlockSink {
         }
         try await writer.flush()
         // A write to a draft owns its blocks. An edit decides itself whether it keeps enough.
-        guard edit.destination.draft == nil, byteCount > writer.storedByteCount else {
+        guard edit.destination.draft == nil, byteCount > storedByteCount else {
             return false
         }
         return try await base.sharesLayers(with: writer.plan.options, keptByteCount: .max)
@@ -194,11 +232,14 @@ final class UploadSession: BlockSink {
 
     private func replay(_ cid: CID, byteCount: Int, bytes: [UInt8]?) async throws {
         guard try layer.isNew(cid) else { return }
-        guard let reused = try await base?.take(cid) else {
-            return try await layer.replay(cid, byteCount: byteCount, bytes: bytes)
-        }
-        (bytes ?? []).withUnsafeBytes {
-            layer.list(cid, at: reused, bytes: bytes == nil ? nil : $0)
+        if let reused = try await base?.take(cid) {
+            (bytes ?? []).withUnsafeBytes {
+                layer.list(cid, at: reused, bytes: bytes == nil ? nil : $0)
+            }
+        } else if let stored = try inherited?.find(cid, byteCount: byteCount) {
+            (bytes ?? []).withUnsafeBytes { adopt(cid, stored, bytes: bytes == nil ? nil : $0) }
+        } else {
+            try await layer.replay(cid, byteCount: byteCount, bytes: bytes)
         }
     }
 
@@ -279,6 +320,22 @@ final class UploadSession: BlockSink {
         await writer.abort(reason: reason)
     }
 
+    /// Like `abort`, but an upload that continues another keeps the shards for the next attempt.
+    func abortKeepingInheritance(reason: String) async {
+        do {
+            if inherited != nil {
+                try await peer.driver.performUnlessEnded(.lease(.fence(id, reason: reason)))
+            }
+            await abort(reason: reason)
+        } catch {
+            // The reconciler fences an upload that is not registered.
+            log.warning(
+                "cannot fence an upload", metadata: ["upload": "\(id)", "error": "\(error)"])
+            await suspend()
+            peer.claims.uploadEnded(id)
+        }
+    }
+
     func suspend() async { await writer.suspend() }
 
     private func put(_ entry: ImportedEntry, of content: any UploadContent, with edit: UploadEdit)
@@ -295,7 +352,7 @@ final class UploadSession: BlockSink {
         var result = try await edit.put(
             entry, of: content, fileCount: fileCount, from: .upload(sealed),
             reuse: base.map {
-                (writer.storedByteCount, $0.reusedByteCount + (provenByteCount ?? 0))
+                (storedByteCount, $0.reusedByteCount + (provenByteCount ?? 0))
             },
             omittingBlocksOf: provenByteCount == nil ? [] : baseLayers())
         result.compression = compressedSizes
@@ -309,7 +366,9 @@ final class UploadSession: BlockSink {
     }
 
     private var compressedSizes: CompressedSizes? {
-        guard writer.plan.options.compresses, writer.blockCount > 0 else { return nil }
+        guard writer.plan.options.compresses, writer.blockCount > 0, inherited == nil else {
+            return nil
+        }
         return CompressedSizes(
             uncompressedBytes: UInt64(writer.storedByteCount),
             compressedBytes: UInt64(writer.compressedByteCount))
@@ -324,9 +383,12 @@ final class UploadSession: BlockSink {
         {
             provenByteCount = 0
         }
+        var reused = inherited?.usedShards ?? []
         if provenByteCount == nil, let base {
-            try await layer.reuse(base.usedShards(by: id))
+            let listed = Set(reused)
+            reused += try await base.usedShards(by: id).filter { !listed.contains($0) }
         }
+        if !reused.isEmpty { try await layer.reuse(reused) }
         return newShards
     }
 
@@ -335,14 +397,14 @@ final class UploadSession: BlockSink {
     {
         var summary = CommitMachine.Content(
             root: root.cid, contentByteCount: Int(content.contentByteCount),
-            storedByteCount: writer.storedByteCount)
+            storedByteCount: storedByteCount)
         summary.reusedByteCount = (base?.reusedByteCount ?? 0) + (provenByteCount ?? 0)
         if provenByteCount != nil { summary.composition = Composition(sharesLayers: true) }
         summary.hasUnreachableBlocks = content.hasUnreachableBlocks
         summary.fileCount = content.archiveSummary != nil ? totals.fileCount : fileCount
         if let declared = totals.contentByteCount {
             summary.contentByteCount = declared
-        } else if content.archiveSummary != nil, hasBase {
+        } else if content.archiveSummary != nil, hasBase || inherited != nil {
             summary.contentByteCount = summary.storedByteCount + summary.reusedByteCount
         }
         return summary
@@ -351,8 +413,10 @@ final class UploadSession: BlockSink {
     private func commit(_ summary: CommitMachine.Content) async throws {
         guard let attributes else { return try await writer.commit(summary) }
         let (root, plan) = (summary.root, writer.plan)
+        var options = plan.options
+        options.sources = []
         let destination = EditDestination(
-            options: plan.options, intent: plan.intent, quotaByteCount: plan.quotaByteCount)
+            options: options, intent: plan.intent, quotaByteCount: plan.quotaByteCount)
         try await attributes.adding(root, to: destination) { previous in
             var original: Claim?
             if let id = attributeSource { original = try await peer.driver.read { $0.claim(id) } }
@@ -407,7 +471,7 @@ final class UploadSession: BlockSink {
     ///
     /// With a base, the kind of index depends on the sealed shards, and a quota is checked first.
     private func publishIndexDuringDelivery(of root: CID) async throws {
-        guard base == nil, writer.plan.quotaByteCount == nil,
+        guard base == nil, inherited == nil, writer.plan.quotaByteCount == nil,
             try await peer.driver.read({ $0.hasDisks })
         else { return }
         await publishIndex(of: root, newShards: try await writer.close())

@@ -43,6 +43,11 @@ struct UploadsCommand: AsyncParsableCommand {
                     ])
                 }
                 try table.print()
+                try Console.shared.flush()
+                let notes = uploads.compactMap(\.waiting?.note)
+                for line in notes.flatMap({ HealthText.wrapped($0, after: "note: ") }) {
+                    Console.shared.printError(line)
+                }
             }
         }
     }

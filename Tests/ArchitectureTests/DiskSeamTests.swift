@@ -51,6 +51,7 @@ struct DiskSeamTests {
             "IngestServer/Content/KuboContentRoutes.swift: try await listing.write(to: $0, opening: open)",
             "ingestd/Configuration/DiskList.swift: let start = path.hasPrefix(\"/\") ? \"\" : FileManager.default.currentDirectoryPath + \"/\"",
             "UploadService/Base/ReusableKeys.swift: key.write(to: space)",
+            "UploadService/Handover/UploadMaker+Handover.swift: section.key.write(to: space)",
         ],
         "a pipe or the terminal": [
             "ingest-cli/Support/Console.swift: let count = Glibc.write(number, bytes.baseAddress! + done, bytes.count - done)",

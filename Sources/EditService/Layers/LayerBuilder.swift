@@ -158,7 +158,18 @@ package final class LayerBuilder: BlockSink {
     ///
     /// - Parameter bytes: `nil` for a leaf.
     package func list(_ cid: CID, at block: IndexedBlock, bytes: UnsafeRawBufferPointer?) {
-        record(cid, in: .existing(block.location.shard), at: block.entry.extent, bytes)
+        record(
+            cid, in: .existing(block.location.shard), at: block.entry.extent, bytes, isOwn: false)
+    }
+
+    /// Indexes a block of this layer that an earlier upload has stored. The caller passes its shard
+    /// to `reuse`.
+    ///
+    /// - Parameter bytes: `nil` for a leaf.
+    package func adopt(
+        _ cid: CID, in shard: CID, at extent: BlockExtent, bytes: UnsafeRawBufferPointer?
+    ) {
+        record(cid, in: .existing(shard), at: extent, bytes)
     }
 
     private func appendToBuffer(_ block: Block) async throws {
@@ -169,12 +180,12 @@ package final class LayerBuilder: BlockSink {
 
     private func record(
         _ cid: CID, in shard: IndexRecorder.Shard, at extent: BlockExtent,
-        _ bytes: UnsafeRawBufferPointer?
+        _ bytes: UnsafeRawBufferPointer?, isOwn: Bool = true
     ) {
         let isNode = bytes.map { Skeleton.includes(cid, head: $0, byteCount: $0.count) } ?? false
         let (key, node) = (cid.multihashKey32, isNode ? bytes : nil)
         index?.add(key: key, codec: cid.codec, in: shard, at: extent, node: node)
-        guard case .new = shard else { return }
+        guard isOwn else { return }
         if let node, nodeByteCount < Self.nodeByteLimit {
             nodes[cid] = Array(node)
             nodeByteCount += node.count + Self.bufferOverheadByteCount

@@ -43,5 +43,7 @@ extension TreeEntry {
 
 extension CID {
     /// Stands for the root of a layer or reader that has no content.
-    static let emptyInline = [UInt8]().withUnsafeBytes { CID.identity(codec: .raw, data: $0) }
+    package static let emptyInline = [UInt8]().withUnsafeBytes {
+        CID.identity(codec: .raw, data: $0)
+    }
 }

@@ -4,6 +4,19 @@ package struct UploadStatus: Equatable, Sendable, Codable {
         case open, committed, aborted
     }
 
+    /// The time for which an upload without a coordinator keeps its sealed shards.
+    package struct Wait: Equatable, Sendable, Codable {
+        package var since: WallTime
+        /// The earliest expiry.
+        package var until: WallTime
+        /// Names its owner and its space, and the commands that continue or release it.
+        package var note: String
+
+        package init(since: WallTime, until: WallTime, note: String) {
+            (self.since, self.until, self.note) = (since, until, note)
+        }
+    }
+
     package var id: String
     package var state: State
     package var name: String
@@ -21,6 +34,12 @@ package struct UploadStatus: Equatable, Sendable, Codable {
     package var length: UInt64?
     package var shardsSealed: Int
     package var reservedBytes: UInt64
+    /// The block bytes in its sealed shards and in those that it has taken over, until it ends.
+    package var sealedBytes: UInt64?
+    /// Set while its coordinator is down, or, in the state `aborted`, can never finish it.
+    package var waiting: Wait?
+    /// The open upload that has taken over its sealed shards.
+    package var continuedBy: String?
     /// The root, once it is committed.
     package var root: String?
     /// The version that the commit resulted in.
@@ -32,7 +51,9 @@ package struct UploadStatus: Equatable, Sendable, Codable {
 
     private enum CodingKeys: String, CodingKey {
         case id, state, name, owner, coordinator, opened, offset, received, length, root, error
-        case dataset, warning
+        case dataset, warning, waiting
+        case sealedBytes = "sealed_bytes"
+        case continuedBy = "continued_by"
         case shardsSealed = "shards_sealed"
         case reservedBytes = "reserved_bytes"
     }

@@ -57,6 +57,7 @@ struct RevocationWorker: BackgroundWorker {
     private func abortUploads() async throws {
         let open = try await maker.peer.driver.read { [local = maker.peer.id] state in
             state.clientUploads { $0.coordinator == local && $0.owner != nil }
+                .filter(\.isWritable)
         }
         for upload in open {
             let options = upload.options

@@ -24,7 +24,7 @@ struct HealthModel {
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
         let notes: [[String]] = [
             voterNotes, replicaNotes, placementNotes, recoveryNotes, unknownFileNotes, clockNotes,
-            versionNotes, defaultNotes, diskNotes, maintenanceNotes, importNotes,
+            versionNotes, defaultNotes, diskNotes, maintenanceNotes, uploadNotes, importNotes,
             decompressionNotes, balanceNotes,
         ]
         var report = HealthReport(

@@ -1,9 +1,11 @@
 import ClusterCore
+import IngestAPI
 import Multiformats
 import PeerRuntime
 import Pinset
 import ReplicatedLog
 import ShardPlanner
+import UploadService
 
 /// The input of the health model: what one peer knows from its state and its probes.
 struct HealthObservations: Sendable {
@@ -40,6 +42,7 @@ struct HealthObservations: Sendable {
     var roots = RootSurvey()
     var drafts = DraftSurvey()
     var imports = ImportSurvey()
+    var waitingUploads: [UploadStatus] = []
     /// The observer's own disk. Those of the other peers are in `probes`.
     var disk = DiskStatus()
     var distinctShardCount = 0
@@ -97,6 +100,7 @@ extension HealthObservations {
             attachedDisks: state.holders.filter { !$0.isMember }, failureDomain: state.failureDomain
         )
         imports = ImportSurvey(state)
+        waitingUploads = state.waitingUploads.map { UploadStatus($0, in: state) }
     }
 
     /// Adds what depends on the offline holders, so the probes must be complete.

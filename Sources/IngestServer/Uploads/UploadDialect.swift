@@ -12,6 +12,7 @@ extension HTTPField.Name {
     static let uploadLength = HTTPField.Name("Upload-Length")!
     static let uploadLimit = HTTPField.Name("Upload-Limit")!
     /// Seconds that an upload stays while nothing is sent, where that is to be less than for others.
+    static let uploadContinues = HTTPField.Name("Upload-Continues")!
     static let uploadLease = HTTPField.Name("Upload-Lease")!
     static let uploadDraftInteropVersion = HTTPField.Name("Upload-Draft-Interop-Version")!
     /// The root of a complete upload.

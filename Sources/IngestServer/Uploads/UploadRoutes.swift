@@ -87,6 +87,12 @@ struct UploadRoutes: Sendable {
                 }
                 return response
             },
+            Route(
+                .get, "/uploads/{id}/blocks", scopes: [.ingest], availability: .whenReady,
+                traits: .filtersByToken
+            ) {
+                try await resumable.sealedBlocks($0)
+            },
             // An offset query interrupts the request in progress and reopens the upload.
             Route(
                 .head, "/uploads/{id}", scopes: [.ingest], availability: .whenReady,
@@ -116,18 +122,17 @@ struct UploadRoutes: Sendable {
     }
 
     private func upload(_ text: String, for token: TokenRecord?) async throws -> UploadStatus {
-        let found: (UploadRecord, UploadProgress?)? =
+        let found: (UploadRecord, UploadStatus)? =
             try await driver.read { state in
-                guard let id = UploadID(text), let record = state.upload(id) else { return nil }
-                return (record, state.progress(of: id))
+                UploadID(text).flatMap(state.upload).map { ($0, UploadStatus($0, in: state)) }
             }
-        guard let (record, progress) = found, token?.maySee(record.options) != false
+        guard let (record, known) = found, token?.maySee(record.options) != false
         else {
             throw Problem(
                 .uploadNotFound,
                 "upload '\(text.prefix(64))' does not exist, or its record has expired")
         }
-        var status = await status(record, progress)
+        var status = await addingOffset(to: known, of: record.id)
         status.dataset = try await driver.read { $0.addedVersion(of: record.id) }
         if case .committed(let root, _) = record.phase {
             status.warning = try await driver.read { $0.spreadWarning(ofRoot: root) }
@@ -138,36 +143,19 @@ struct UploadRoutes: Sendable {
     private func openUploads(for token: TokenRecord?) async throws -> [UploadStatus] {
         let found = try await driver.read { state in
             state.allOpenUploads.filter {
-                !$0.isInternal && token?.maySee($0.options) != false
+                !$0.isInternal && $0.successor == nil && token?.maySee($0.options) != false
             }
-            .map { ($0, state.progress(of: $0.id)) }
+            .map { ($0.id, UploadStatus($0, in: state)) }
         }
         var answers: [UploadStatus] = []
-        for (record, progress) in found { answers.append(await status(record, progress)) }
+        for (id, known) in found { answers.append(await addingOffset(to: known, of: id)) }
         return answers
     }
 
-    private func status(_ record: UploadRecord, _ progress: UploadProgress?) async -> UploadStatus {
-        var status = UploadStatus(
-            id: record.id.description, state: .open, name: record.options.name,
-            coordinator: record.options.coordinator.description,
-            opened: WallTime(milliseconds: record.openedAt.millisecondsSinceEpoch),
-            offset: await uploads.offset(of: record.id).map { UInt64($0) },
-            received: slots.receivedByteCount(of: record.id).map { UInt64($0) },
-            length: record.options.expectedByteCount.map(UInt64.init),
-            shardsSealed: progress?.sealedCount ?? 0,
-            reservedBytes: UInt64(progress?.reservedByteCount ?? 0))
-        status.owner = record.options.owner
-        switch record.phase {
-        case .open: break
-        case .completed: status.state = .committed
-        case .committed(let root, _):
-            status.state = .committed
-            status.root = root.description
-        case .aborted(let reason, _):
-            status.state = .aborted
-            status.error = ErrorDocument(.uploadNotFound, reason)
-        }
+    private func addingOffset(to known: UploadStatus, of id: UploadID) async -> UploadStatus {
+        var status = known
+        status.offset = await uploads.offset(of: id).map { UInt64($0) }
+        status.received = slots.receivedByteCount(of: id).map { UInt64($0) }
         return status
     }
 

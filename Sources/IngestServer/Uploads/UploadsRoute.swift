@@ -39,7 +39,14 @@ struct UploadsRoute: Sendable {
         if let given, try await maker.record(of: given) != nil {
             try await checkControl(of: given, by: call.token)
         }
+        if let text = request.headers[.uploadContinues], !call.isForwarded {
+            try await checkControl(of: Self.id(text), by: call.token)
+        }
         var isKnown = false
+        if let given, !isAppending, try await isWaiting(given) {
+            // The client needs the ID to continue the upload elsewhere.
+            return created(given, [:])
+        }
         if let given, try await isOpened(given) {
             isKnown = true
             if let answer = try await elsewhere(given, request, context) { return answer }
@@ -58,7 +65,12 @@ struct UploadsRoute: Sendable {
         } else {
             // What cannot fit is refused before its first byte.
             try await maker.checkRoom()
-            id = try await uploads.open(opening, as: given ?? .random())
+            // Reading the inherited shards can outlast the connection. A repeated request finds it.
+            let isLong = opening.predecessor != nil && given != nil
+            let open = { @Sendable [opening] in
+                try await uploads.open(opening, as: given ?? .random())
+            }
+            id = isLong ? try await Task(operation: open).value : try await open()
         }
         guard isAppending else {
             let progress = UploadResource.Progress(
@@ -120,7 +132,7 @@ struct UploadsRoute: Sendable {
     /// Whether the same request has opened the upload before.
     private func isOpened(_ id: UploadID) async throws -> Bool {
         guard let record = try await maker.record(of: id) else { return false }
-        if case .aborted(let reason, _) = record.phase {
+        if case .aborted(let reason, _) = record.coordinatorPhase {
             throw Problem(
                 .uploadGone,
                 "upload \(id), created with this Idempotency-Key, was aborted: \(reason); "
@@ -241,11 +253,14 @@ struct UploadsRoute: Sendable {
 
     /// `DELETE /uploads/{id}`.
     func abort(_ call: APICall) async throws -> Response {
-        try await here(call) { id, dialect in
+        let (id, reason) = (try Self.id(call.argument), "cancelled by the client")
+        try await checkControl(of: id, by: call.token)
+        if try await maker.discardIfWaiting(id, reason: reason) {
+            return try UploadDialect(call.request).aborted
+        }
+        return try await here(call) { id, dialect in
             do {
-                try await uploads.using(id) {
-                    try await $0.abort(reason: "cancelled by the client")
-                }
+                try await uploads.using(id) { try await $0.abort(reason: reason) }
             } catch UploadServiceError.complete where dialect == .tus {
                 // Termination ends the upload resource. The pin has its own lifetime.
                 try await maker.forget(id)
@@ -258,19 +273,42 @@ struct UploadsRoute: Sendable {
     private func here(
         _ call: APICall, answer: (UploadID, UploadDialect) async throws -> Response
     ) async throws -> Response {
-        let (request, text, context) = (call.request, call.argument, call.context)
-        let dialect = try UploadDialect(request)
-        guard let id = UploadID(text) else {
-            throw Problem(
-                .uploadNotFound,
-                "upload '\(text.prefix(64))' not found; use the ID from the Upload-ID header")
-        }
+        let (request, context) = (call.request, call.context)
+        let (dialect, id) = (try UploadDialect(request), try Self.id(call.argument))
         try await checkControl(of: id, by: call.token)
         if let there = try await elsewhere(id, request, context) { return there }
         if dialect == .tus, try await maker.isSingleRequest(id) {
             throw Problem(.uploadGone, "upload \(id) was terminated or is not resumable")
         }
         return try await answer(id, dialect)
+    }
+
+    /// `GET /uploads/{id}/blocks`: what an upload that continues this one need not send.
+    func sealedBlocks(_ call: APICall) async throws -> Response {
+        let id = try Self.id(call.argument)
+        try await checkControl(of: id, by: call.token)
+        let shards = try await maker.shards(ofPredecessor: id, owner: call.token?.owner)
+        let body = ResponseBody { [maker] writer in
+            try await maker.listBlocks(in: shards) { try await writer.write($0) }
+            try await writer.finish(nil)
+        }
+        let headers: HTTPFields = [
+            .contentType: "application/octet-stream", .cacheControl: "no-store",
+        ]
+        return Response(status: .ok, headers: headers, body: body).paced(on: call.context.channel)
+    }
+
+    private static func id(_ text: String) throws -> UploadID {
+        guard let id = UploadID(text) else {
+            throw Problem(
+                .uploadNotFound,
+                "upload '\(text.prefix(64))' not found; use the ID from the Upload-ID header")
+        }
+        return id
+    }
+
+    private func isWaiting(_ id: UploadID) async throws -> Bool {
+        try await maker.peer.driver.read { $0.upload(id).flatMap($0.waitingSince) != nil }
     }
 
     /// The coordinator does not see the token of a forwarded request, so this precedes forwarding.
@@ -296,7 +334,7 @@ struct UploadsRoute: Sendable {
     func toldElsewhere(
         _ request: Request, _ text: String, _ context: APIContext
     ) async throws -> Response? {
-        guard let id = UploadID(text), try await maker.record(of: id)?.isOpen == true else {
+        guard let id = UploadID(text), try await maker.record(of: id)?.isWritable == true else {
             return nil
         }
         return try? await elsewhere(id, request, context)
@@ -318,10 +356,10 @@ struct UploadsRoute: Sendable {
 
     private func otherCoordinator(of id: UploadID) async throws -> PeerRecord? {
         try await maker.peer.driver.read { [own = maker.peer.id] state in
-            state.upload(id).flatMap { upload in
-                let coordinator = upload.options.coordinator
-                return coordinator == own ? nil : state.peer(coordinator)
-            }
+            guard let upload = state.upload(id), !upload.isFenced, upload.options.coordinator != own
+            else { return nil }
+            if state.waitingSince(upload) != nil { throw UploadServiceError.coordinatorDown(id) }
+            return state.peer(upload.options.coordinator)
         }
     }
 
@@ -392,11 +430,13 @@ struct UploadsRoute: Sendable {
             let found = try MultipartBoundary(contentType: request.headers[.contentType])
             boundary = String(decoding: found.bytes, as: UTF8.self)
         }
-        return UploadOpening(
+        var opening = UploadOpening(
             query: QueryString.encode(parameters.add.queryItems), filename: parameters.filename,
             boundary: boundary, openedAt: now, length: try Self.length(request),
             metadata: dialect == .tus ? request.headers[.uploadMetadata] : nil,
             lease: try Self.lease(request))
+        opening.predecessor = try request.headers[.uploadContinues].map { "\(try Self.id($0))" }
+        return opening
     }
 
     // MARK: - Header fields

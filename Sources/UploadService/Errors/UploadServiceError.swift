@@ -20,6 +20,8 @@ package enum UploadServiceError: CodedError, Equatable {
     case aborted(UploadID, reason: String)
     case resumeDataLost(reason: String)
     case notResumable(UploadID)
+    case notContinuable(UploadID)
+    case coordinatorDown(UploadID)
     case otherCoordinator(UploadID, PeerID)
     case keyInUse(UploadID)
 
@@ -35,7 +37,7 @@ package enum UploadServiceError: CodedError, Equatable {
 
     package var errorCode: ErrorCode {
         switch self {
-        case .logUnreachable, .stillOpening, .otherCoordinator: .unavailable
+        case .logUnreachable, .stillOpening, .otherCoordinator, .coordinatorDown: .unavailable
         case .readOnly: .readOnly
         case .erasureUnavailable: .erasureUnavailable
         case .pinnedLonger: .pinnedLonger
@@ -46,7 +48,7 @@ package enum UploadServiceError: CodedError, Equatable {
         case .notFound: .uploadNotFound
         case .complete: .uploadComplete
         case .aborted, .resumeDataLost, .tokenRevoked: .uploadGone
-        case .notResumable, .keyInUse: .conflict
+        case .notResumable, .notContinuable, .keyInUse: .conflict
         case .offsetMismatch: .offsetMismatch
         case .lengthBelowOffset, .lengthChanged, .lengthExceeded, .requestTooLong: .lengthMismatch
         case .unexpectedRoot: .contentChanged
@@ -56,7 +58,7 @@ package enum UploadServiceError: CodedError, Equatable {
     package var retryAfterSeconds: Int? {
         switch self {
         case .stillOpening: 1
-        case .logUnreachable, .tooManyInProgress, .slotShareExceeded: 5
+        case .logUnreachable, .coordinatorDown, .tooManyInProgress, .slotShareExceeded: 5
         case .readOnly, .tooManyOpen, .openShareExceeded: 60
         default: nil
         }
@@ -108,6 +110,12 @@ package enum UploadServiceError: CodedError, Equatable {
         case .resumeDataLost(let reason): "\(reason); restart the upload"
         case .notResumable(let id):
             "upload \(id) is a single request and cannot be resumed; use GET for its status"
+        case .notContinuable(let id):
+            "upload \(id) cannot be continued on another peer, because it is a single request, or "
+                + "cluster version 6 is not active; start a new upload"
+        case .coordinatorDown(let id):
+            "the peer that coordinates upload \(id) is down; the upload waits for it until its "
+                + "lease expires, so retry later"
         case .otherCoordinator(let id, let peer):
             "peer \(peer) coordinates upload \(id); send the request to that peer"
         case .keyInUse(let id):

@@ -56,7 +56,9 @@ struct FetchRun: Sendable {
     func abort(reason: String) async throws -> Bool {
         if job.isClaimed { return false }
         try await maker.checkLog()
-        if try await maker.record(of: job.id)?.isOpen == true {
+        if try await !maker.discardIfWaiting(job.id, reason: reason),
+            try await maker.record(of: job.id)?.isOpen == true
+        {
             try await uploads.using(job.id) { @Sendable in try await $0.abort(reason: reason) }
         }
         return try await maker.record(of: job.id)?.ending != .committed
@@ -86,7 +88,7 @@ struct FetchRun: Sendable {
         try await maker.forget(job.id)
         var opening = UploadOpening(
             query: QueryString.encode(parameters.queryItems), filename: "", openedAt: job.created)
-        opening.author = job.author
+        (opening.author, opening.isLocalJob) = (job.author, true)
         opening.attributeSource = job.attributeSource?.rawValue
         // A cancelled proposal could open the upload after `abort` has found nothing to do.
         _ = try await Task { [opening] in try await uploads.open(opening, as: job.id) }.value

@@ -280,6 +280,7 @@ paths:
         - {name: Upload-Length, in: header, schema: {type: integer, minimum: 0}}
         - {name: Upload-Complete, in: header, description: '?1 if the body contains the entire upload', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Lease, in: header, description: 'Seconds of inactivity before the upload expires; can only shorten the configured lease', schema: {type: integer, minimum: 1}}
+        - {name: Upload-Continues, in: header, description: 'ID of an upload of the same owner. The new upload ends it and takes over its sealed shards, so that their blocks are not stored again. Needs cluster version 6', schema: {type: string}}
         - {name: Idempotency-Key, in: header, description: Repeating a request with the same key and token returns the same upload, schema: {type: string, minLength: 1, maxLength: 256}}
       requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary}}}}
       responses:
@@ -299,6 +300,20 @@ paths:
       responses:
         "204": {description: 'See the Upload-Limit and Tus-* headers.'}
         4XX: *failure
+  /uploads/{id}/blocks:
+    parameters: [{name: id, in: path, required: true, schema: {type: string, examples: [0123456789abcdef0123456789abcdef]}}]
+    get:
+      tags: [uploads]
+      operationId: sealedBlocks
+      summary: List the blocks in the sealed shards of one of the caller's open uploads.
+      description: >-
+        A CAR that continues the upload (see Upload-Continues) may omit the listed leaves. It must contain every
+        directory, symlink and inner file node that is not in its base.
+      security: [{token: [ingest]}]
+      responses:
+        "200": {description: 'Multihash keys of 32 bytes each, in no particular order.', content: {application/octet-stream: {schema: {type: string, format: binary}}}}
+        4XX: *failure
+        5XX: *unable
   /uploads/{id}:
     parameters: [{name: id, in: path, required: true, schema: {type: string, examples: [0123456789abcdef0123456789abcdef]}}]
     get:
@@ -2112,6 +2127,17 @@ components:
         owner: {type: string, description: The ID of its owner. Only that owner's tokens or an admin can continue or abort it.}
         offset: {type: integer}
         received: {type: integer, description: Bytes received so far by a single-request upload.}
+        sealed_bytes: {type: integer, description: 'Block bytes in its sealed shards, including those that it took over. Absent once it has released or committed them.'}
+        waiting:
+          type: object
+          description: >-
+            Present while its coordinator is down. In the state aborted, the coordinator can never finish it, but another
+            upload can still continue it. It keeps its sealed shards at least until `until`.
+          properties:
+            since: {type: string, format: date-time}
+            until: {type: string, format: date-time}
+            note: {type: string, description: 'Its owner and its space, and the commands that continue or release it.'}
+        continued_by: {type: string, description: The ID of the open upload that has taken over its sealed shards.}
         length: {type: integer}
         root: {type: string}
         dataset: {$ref: '#/components/schemas/AddedVersion'}

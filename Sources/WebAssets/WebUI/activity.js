@@ -1,7 +1,7 @@
 // The activity page: uploads, imports and repair on all peers, and this peer's fetches and workers.
 import { get, list } from "./api.js";
 import { columnTable } from "./columns.js";
-import { element, link, make, note, renderLoaded } from "./dom.js";
+import { element, link, make, note, renderLoaded, withCode } from "./dom.js";
 import { bytes, counted, number, peerName, short } from "./format.js";
 import { showImports } from "./imports.js";
 import { showRepair } from "./repair.js";
@@ -71,6 +71,7 @@ export function showActivity(peers) {
   showRepair("repair", peers, true);
   renderLoaded("uploads", use("uploads", loadUploads), (uploads) => [
     uploads.length > 0 ? columnTable(uploadColumns(peers), uploads) : note("No uploads in progress."),
+    uploads.filter((upload) => upload.waiting).map((upload) => note(withCode(upload.waiting.note))),
     uploads.length === UPLOAD_LIMIT && note(`Showing the first ${UPLOAD_LIMIT}.`),
   ]);
   const fetches = use("fetches", async () => (await list("/fetches")).slice(-FETCH_LIMIT).reverse());
@@ -91,7 +92,7 @@ export function showActivity(peers) {
 
 async function loadUploads() {
   const uploads = await list("/uploads", {}, UPLOAD_LIMIT);
-  const remote = uploads.filter((upload) => offsetOf(upload) == null).slice(0, DETAIL_LIMIT);
+  const remote = uploads.filter((upload) => offsetOf(upload) == null && !upload.waiting).slice(0, DETAIL_LIMIT);
   // If a coordinator is unreachable, its row shows "unknown".
   await Promise.allSettled(remote.map(async (upload) => Object.assign(upload, await get(`/uploads/${upload.id}`))));
   const time = performance.now();

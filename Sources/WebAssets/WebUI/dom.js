@@ -47,6 +47,8 @@ export const cell = (...content) => make("td", {}, content);
 export const numberCell = (text) => make("td", { class: "number" }, text);
 export const numberHeader = (text) => make("th", { scope: "col", class: "number" }, text);
 export const note = (...content) => make("p", { class: "note" }, content);
+/** Renders the `commands` in a text as code. */
+export const withCode = (text) => text.split("`").map((part, index) => (index % 2 ? make("code", {}, part) : part));
 export const failure = (error) => make("p", { class: "alarm", role: "alert" }, error.message);
 export const badge = (health) => make("span", { class: `badge ${health}` }, health);
 

@@ -1,6 +1,6 @@
 // The header's summary, and the health report: causes, the state of the data and of uploads, and the next step.
 import { get } from "./api.js";
-import { element, joined, link, make, render } from "./dom.js";
+import { element, joined, link, make, render, withCode } from "./dom.js";
 import { counted, number, short } from "./format.js";
 import { use } from "./resources.js";
 import { address } from "./view.js";
@@ -13,9 +13,6 @@ export const useHealth = () => use("health", (signal) => get("/health/report", {
 
 /** The report needs a token, and one that is not restricted to datasets. */
 const isRefused = ({ error }) => error?.status === 401 || error?.status === 403;
-
-/** Renders the `commands` in a text as code. */
-const withCode = (text) => text.split("`").map((part, index) => (index % 2 ? make("code", {}, part) : part));
 
 export function showHealth(resource, peers) {
   const error = !isRefused(resource) && resource.error;

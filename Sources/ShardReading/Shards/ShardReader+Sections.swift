@@ -1,0 +1,143 @@
+import Multiformats
+import NIOCore
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+/// Where a shard file has a block, according to the digest index at its end.
+package struct ListedSection: Equatable, Sendable {
+    package let key: Key32
+    /// Includes the section's length and CID.
+    package let range: Range<Int>
+    /// Set if the section holds an envelope.
+    package let envelopeByteCount: Int?
+    /// Set for an envelope whose header has been read.
+    package let blockByteCount: Int?
+}
+
+extension ShardReader {
+    private struct MalformedIndex: Error {}
+
+    private static let headByteCount =
+        ShardFormat.firstSectionOffset + Varint.maximumByteCount + CID.maximumByteCount
+        + BlockEnvelope.maximumHeaderByteCount
+    private static let envelopeCIDByteCount =
+        EnvelopeSection(digest: Array(repeating: 0, count: 32), byteCount: 0).cid.byteCount
+
+    /// Lists the data sections of a shard from its header and digest index, without reading blocks.
+    ///
+    /// The shard's CID does not cover the index, so the caller checks each length against another
+    /// source. An envelope is listed twice: by its own digest and by that of its block. If the index
+    /// is malformed, the shard is scanned instead.
+    package func sections(of shard: CID) async throws -> [ListedSection] {
+        let placement = try await placement(of: [shard])
+        guard let description = placement.shards[shard]?.description else {
+            throw BlockReadError.notFound(shard)
+        }
+        do {
+            return try await indexedSections(of: description, at: placement)
+        } catch let failure as ReadFailure {
+            throw failure.error(for: shard)
+        } catch  where error is MalformedIndex || error is MultihashIndexError || error is CARError
+        {
+            var sections: [ListedSection] = []
+            try await scan(shard) { sections += $0.map(ListedSection.init) }
+            return sections
+        }
+    }
+
+    private func indexedSections(of shard: ShardDescription, at placement: Placement) async throws
+        -> [ListedSection]
+    {
+        func read(_ range: Range<Int>) async throws -> ByteBuffer {
+            try await fetch([ShardRange(shard: shard.cid, range: range)], at: placement)[0].get()
+                .bytes
+        }
+        let head = try await read(0..<min(Self.headByteCount, shard.fileByteCount))
+        let header = try head.withUnsafeReadableBytes { try CARv2.Header(decoding: $0) }
+        let end = Int(clamping: header.indexOffset)
+        guard (shard.storedByteCount..<shard.fileByteCount).contains(end) else {
+            throw MalformedIndex()
+        }
+        let index = try await read(end..<shard.fileByteCount)
+        return try await environment.storage.hashers.run {
+            let rows = try index.withUnsafeReadableBytes(Self.rows)
+            let first = try head.withUnsafeReadableBytes(Self.firstEnvelope)
+            return try Self.sections(rows, before: end, of: shard, first: first)
+        }
+    }
+
+    /// The keys at each file offset, ascending by offset.
+    private static func rows(_ bytes: UnsafeRawBufferPointer) throws -> [(key: Int, value: [Key32])]
+    {
+        func read(_ offset: UInt64, _ target: UnsafeMutableRawBufferPointer) {
+            target.copyBytes(from: bytes[Int(offset)...].prefix(target.count))
+        }
+        var keys: [Int: [Key32]] = [:]
+        let index = try MultihashIndex(byteCount: UInt64(bytes.count), read: read)
+        try index.forEachRow(read: read) { function, digest, offset in
+            guard offset < 1 << 48 else { throw MalformedIndex() }
+            let cid = CID(version: .v1, codec: .raw, hashFunction: function, digest: digest)
+            keys[Int(offset) + CARv2.Header.byteCount, default: []].append(cid.multihashKey32)
+        }
+        return keys.sorted { $0.key < $1.key }
+    }
+
+    /// Only the first envelope of a shard can hold a node, so its header is always read.
+    private static func firstEnvelope(_ head: UnsafeRawBufferPointer) throws -> BlockEnvelope? {
+        let section = UnsafeRawBufferPointer(
+            rebasing: head.dropFirst(ShardFormat.firstSectionOffset))
+        guard let parsed = try? ShardSectionHead.parse(section, offset: 0) else {
+            throw MalformedIndex()
+        }
+        guard parsed.cid.isEnvelope else { return nil }
+        let start = UnsafeRawBufferPointer(rebasing: section[parsed.byteCount...])
+        guard let envelope = BlockEnvelope(parsing: start) else { throw MalformedIndex() }
+        return envelope
+    }
+
+    private static func sections(
+        _ rows: [(key: Int, value: [Key32])], before end: Int, of shard: ShardDescription,
+        first: BlockEnvelope?
+    ) throws -> [ListedSection] {
+        let leafCount = (shard.blockCount + ListNode.maximumLinks - 1) / ListNode.maximumLinks
+        guard rows.count == shard.blockCount + leafCount + shard.depth - 1,
+            rows[0].key == ShardFormat.firstSectionOffset, rows[rows.count - 1].key < end,
+            (rows[0].value.count == 2) == (first != nil)
+        else { throw MalformedIndex() }
+        return try (0..<shard.blockCount).flatMap { number -> [ListedSection] in
+            // A full list node follows the first block of the next one.
+            let position = number + max(0, number - 1) / ListNode.maximumLinks
+            let (keys, range) = (rows[position].value, rows[position].key..<rows[position + 1].key)
+            guard keys.count <= 2, range.count <= 2 * BlockEnvelope.maximumByteCount else {
+                throw MalformedIndex()
+            }
+            let envelope = keys.count == 2 ? try envelopeByteCount(inSectionOf: range.count) : nil
+            return keys.map {
+                ListedSection(
+                    key: $0, range: range, envelopeByteCount: envelope,
+                    blockByteCount: number == 0 ? first?.blockByteCount : nil)
+            }
+        }
+    }
+
+    private static func envelopeByteCount(inSectionOf byteCount: Int) throws -> Int {
+        let prefix = (1...4).first {
+            byteCount > $0 && Varint.byteCount(UInt64(byteCount - $0)) == $0
+        }
+        guard let prefix, byteCount - prefix > envelopeCIDByteCount else { throw MalformedIndex() }
+        return byteCount - prefix - envelopeCIDByteCount
+    }
+}
+
+extension ListedSection {
+    fileprivate init(_ block: ScannedBlock) {
+        let (location, end) = (block.location, block.location.range.upperBound)
+        let byteCount = CARWriter.sectionByteCount(
+            block.section, blockByteCount: location.range.count)
+        self.init(
+            key: location.cid.multihashKey32, range: end - byteCount..<end,
+            envelopeByteCount: location.envelopeByteCount,
+            blockByteCount: location.envelopeByteCount == nil ? nil : location.byteCount)
+    }
+}
