@@ -246,8 +246,8 @@ let package = Package(
         .target(
             name: "IngestClient",
             dependencies: [
-                "AsyncSupport", "FileImport", "ImportPipeline", "Importer", "IngestAPI",
-                "Multiformats", "PosixIO", "ShardPlanner", "Spill", "Unpacking",
+                "AsyncSupport", "DatasetIndex", "FileImport", "ImportPipeline", "Importer",
+                "IngestAPI", "Multiformats", "PosixIO", "ShardPlanner", "Spill", "Unpacking",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),

@@ -18,6 +18,8 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     case insecure(address: String, reason: String)
     /// The connection ended, or nothing came for too long, before the answer was complete.
     case connectionLost(address: String, reason: String)
+    /// The response to a change was lost, and the request is not safe to repeat on another peer.
+    case outcomeUnknown(address: String, reason: String)
     /// The service said no, and why.
     case refused(ErrorDocument)
     /// Whoever answered does not speak this API.
@@ -27,7 +29,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     package var cause: String {
         switch self {
         case .unreachable(let address, let reason): "cannot connect to \(address): \(reason)"
-        case .connectionLost(let address, let reason):
+        case .connectionLost(let address, let reason), .outcomeUnknown(let address, let reason):
             "the connection to \(address) was lost: \(reason)"
         case .refused(let document): document.message
         case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
@@ -53,7 +55,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     /// Whether the same may work when it is tried again.
     package var isPassing: Bool {
         switch self {
-        case .unreachable, .connectionLost: true
+        case .unreachable, .connectionLost, .outcomeUnknown: true
         case .refused(let document):
             [
                 ErrorCode.unavailable, .shuttingDown, .tooManyUploads, .internalError, .bodyCut,
@@ -68,7 +70,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     /// Whether the service itself is away for now.
     package var isOfService: Bool {
         switch self {
-        case .unreachable, .connectionLost: true
+        case .unreachable, .connectionLost, .outcomeUnknown: true
         case .refused(let document):
             [ErrorCode.shuttingDown, .tooManyRequests].contains {
                 $0.type == document.type
@@ -76,6 +78,20 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
         case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
             .bodyTooLarge, .insecure, .notUnderstood:
             false
+        }
+    }
+
+    /// Whether another peer of the cluster might not have failed.
+    var isOfPeer: Bool {
+        if case .connectionLost = self { return true }
+        return isBeforeSending || [.unavailable, .shuttingDown].contains(errorCode)
+    }
+
+    /// Whether no part of the request has left the client.
+    var isBeforeSending: Bool {
+        switch self {
+        case .unreachable, .insecure: true
+        default: false
         }
     }
 
@@ -103,6 +119,9 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
                 + "--ca-file or INGEST_CA_FILE"
         case .connectionLost(let address, let reason):
             "the connection to \(address) was lost: \(reason); try again"
+        case .outcomeUnknown:
+            "\(cause); the outcome is unknown, so check whether the change was made before you "
+                + "repeat it"
         case .refused(let document)
         where document.type == ErrorCode.internalError.type && document.requestID != nil:
             "\(document.message); search the service log for request \(document.requestID ?? "")"

@@ -18,7 +18,7 @@ final class ServiceContact: Sendable {
 /// Tries again what fails for a passing reason, until nothing has got through for too long.
 package struct Retries: Sendable {
     /// How long nothing may get through.
-    let patience: Duration
+    var patience: Duration
     /// A service that cannot be reached is waited for. Before it has answered at all it may as well be
     /// that there is none.
     private let contact: ServiceContact

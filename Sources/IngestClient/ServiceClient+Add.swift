@@ -10,14 +10,16 @@ extension ServiceClient {
     /// - Parameters:
     ///   - byteCount: Length of the whole body where it is known; the service then checks for room
     ///     before it takes the first byte.
+    ///   - key: Requests with the same key and parameters are applied at most once.
     ///   - body: Not asked for more once this has returned or thrown.
     /// - Returns: The last line of the answer: the root, which is committed.
     /// - Throws: What `body` threw; otherwise `ClientError`.
     package func add(
         _ parameters: AddParameters, contentType: String, byteCount: UInt64?,
-        body: any RequestBodySource
+        key: String?, body: any RequestBodySource
     ) async throws -> AddedOutput {
         var request = request(.POST, APIPath.add, parameters.queryItems)
+        if let key { request.headers.replaceOrAdd(name: "Idempotency-Key", value: key) }
         request.headers.replaceOrAdd(name: "Content-Type", value: contentType)
         return try await send(request, body, byteCount: byteCount, readAdded)
     }
@@ -41,7 +43,7 @@ extension ServiceClient {
         request.body = .stream(
             feed, length: byteCount.map { .known(Int64($0)) } ?? .unknown)
         do {
-            let answer = try await read(try await execute(request))
+            let answer = try await read(try await execute(request, isStreamed: true))
             await feed.stop()
             return answer
         } catch {

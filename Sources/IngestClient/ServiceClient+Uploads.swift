@@ -9,6 +9,8 @@ package enum UploadPosition: Equatable, Sendable {
     /// Bytes of the body that are durable.
     case open(offset: UInt64)
     case complete(root: String)
+    /// It has no coordinator, and keeps its sealed shards.
+    case stranded(UploadStatus)
 }
 
 /// Uploads in several requests: *Resumable Uploads for HTTP*, revision 11 of the IETF's draft.
@@ -20,10 +22,11 @@ extension ServiceClient {
     ///   - byteCount: Length of the whole body, where it is known; the service checks for room.
     ///   - lease: How long it stays while nothing is sent, if that is to be shorter than for others.
     ///   - key: With the same one it is the same upload, however often this is called.
+    ///   - predecessor: The upload whose sealed shards it takes over.
     /// - Returns: The upload's ID.
     package func openUpload(
         _ parameters: AddParameters, _ format: UploadParameters.Format, contentType: String?,
-        byteCount: UInt64?, lease: Duration?, key: String
+        byteCount: UInt64?, lease: Duration?, key: String, continuing predecessor: String?
     ) async throws -> String {
         var items = parameters.queryItems.filter { $0.name != "format" }
         items.append(QueryItem(name: "format", value: format.rawValue))
@@ -36,6 +39,9 @@ extension ServiceClient {
         }
         request.headers.replaceOrAdd(name: "Upload-Complete", value: "?0")
         request.headers.replaceOrAdd(name: "Idempotency-Key", value: key)
+        if let predecessor {
+            request.headers.replaceOrAdd(name: "Upload-Continues", value: predecessor)
+        }
         if let lease {
             request.headers.replaceOrAdd(
                 name: "Upload-Lease", value: "\(lease.components.seconds)")
@@ -50,14 +56,9 @@ extension ServiceClient {
 
     /// Where an upload stands. Ends a request for it that is under way.
     package func position(of id: String) async throws -> UploadPosition {
-        let response: HTTPClientResponse
-        do {
-            response = try await http.execute(
-                request(.HEAD, APIPath.upload(escaped(id))), timeout: .seconds(60))
-        } catch {
-            throw translated(error)
-        }
-        hasResponded.store(true, ordering: .relaxed)
+        let response = try await execute(
+            request(.HEAD, APIPath.upload(escaped(id))), timeout: .seconds(60), acceptsFailure: true
+        )
         if response.status == .ok {
             if let root = response.headers.first(name: "Upload-Root") {
                 return .complete(root: root)
@@ -74,6 +75,7 @@ extension ServiceClient {
                 ErrorDocument(.uploadNotFound, "upload \(id) belongs to another token"))
         }
         if found.state == .committed, let root = found.root { return .complete(root: root) }
+        if found.isStranded, response.status != .notFound { return .stranded(found) }
         if found.state == .aborted, let reason = found.error { throw ClientError.refused(reason) }
         throw ClientError.connectionLost(
             address: address, reason: "the upload offset request returned \(response.status)")

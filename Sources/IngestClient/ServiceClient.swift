@@ -2,67 +2,39 @@ import AsyncHTTPClient
 import IngestAPI
 import NIOCore
 import NIOHTTP1
-import NIOPosix
-import NIOSSL
-import Synchronization
 
-/// Calls the HTTP API of one ingestd.
+/// Calls the HTTP API of one ingestd, or of whichever of a cluster's addresses works.
 ///
 /// Whoever makes a client calls `shutDown()` when done with it.
 package final class ServiceClient: Sendable {
     /// JSON answers longer than this are refused; lists come in pages far below it.
     private static let answerByteCountLimit = 256 << 20
 
-    let http: HTTPClient
-    let configuration: ServiceConfiguration
-    /// Once the service has responded, the address is known to have the right scheme.
-    let hasResponded = Atomic(false)
+    private let selector: EndpointSelector
 
-    package init(_ configuration: ServiceConfiguration) throws(ClientError) {
-        self.configuration = configuration
-        var settings = HTTPClient.Configuration(
-            tlsConfiguration: try configuration.tlsConfiguration(),
-            redirectConfiguration: .disallow,
-            timeout: .init(
-                connect: .seconds(10), read: TimeAmount(configuration.idleTimeout),
-                write: TimeAmount(configuration.idleTimeout)))
-        settings.httpVersion = .http1Only
-        if let proxy = configuration.proxy {
-            settings.proxy = .server(
-                host: proxy.authority.host, port: proxy.port,
-                authorization: proxy.user.map {
-                    HTTPClient.Authorization.basic(username: $0, password: proxy.password)
-                })
-        }
-        // A service that is not there is told at once; who waits for one says for how long.
-        settings.connectionPool.retryConnectionEstablishment = false
-        // Uploads at once, and as many again for what is asked beside them.
-        settings.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 128
-        let patience = min(configuration.idleTimeout.components.seconds, 2_000_000) * 1000
-        settings.http1_1ConnectionDebugInitializer = { channel in
-            // Answers carry whole datasets: large receives cost a third of small ones.
-            channel.setOption(
-                .recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: 256 << 10)
-            ).flatMap {
-                // While a body waits for room, no other timer runs: neither for a network that is gone nor for
-                // a service that does not read.
-                channel.setOption(
-                    ChannelOptions.Types.SocketOption(
-                        level: .tcp, name: .init(rawValue: TCP_USER_TIMEOUT)),
-                    value: .init(patience))
-            }
-        }
-        http = HTTPClient(eventLoopGroupProvider: .singleton, configuration: settings)
+    /// - Parameter configurations: One for each address.
+    package init(_ configurations: [ServiceConfiguration]) throws(ClientError) {
+        // An endpoint must be shut down, so none is made before all are known to be valid.
+        for configuration in configurations { _ = try configuration.tlsConfiguration() }
+        selector = EndpointSelector(try configurations.map(ServiceEndpoint.init))
     }
 
     /// Closes all connections.
     package func shutDown() async {
         // Only connections still in use make this fail, and those end with the process.
-        try? await http.shutdown()
+        for endpoint in selector.endpoints { try? await endpoint.http.shutdown() }
     }
 
     /// The address in use, for messages.
-    package var address: String { configuration.baseURL }
+    package var address: String { selector.current.address }
+
+    /// All addresses, separated by commas. It does not change when the client moves to another one.
+    package var addressList: String { selector.endpoints.map(\.address).joined(separator: ",") }
+
+    package var hasSeveralAddresses: Bool { selector.endpoints.count > 1 }
+
+    /// Selects a peer, and sends all further requests to it.
+    package func stayWithOnePeer() async { await selector.fix() }
 
     // MARK: Typed calls
 
@@ -187,29 +159,50 @@ package final class ServiceClient: Sendable {
         _ method: HTTPMethod, _ path: String, _ query: [QueryItem] = []
     ) -> HTTPClientRequest {
         let suffix = query.isEmpty ? "" : "?" + QueryString.encode(query)
-        var request = HTTPClientRequest(url: configuration.baseURL + path + suffix)
+        var request = HTTPClientRequest(url: path + suffix)
         request.method = method
-        if let token = configuration.token {
-            request.headers.replaceOrAdd(name: "Authorization", value: "Bearer \(token)")
-        }
         return request
     }
 
     /// Sends a request and waits for the head of the answer; any answer but success is thrown.
-    func execute(_ request: HTTPClientRequest) async throws -> HTTPClientResponse {
-        do {
-            let response = try await http.execute(request, deadline: .distantFuture)
-            hasResponded.store(true, ordering: .relaxed)
-            if [.ok, .created, .accepted, .noContent, .partialContent].contains(response.status) {
-                return response
+    ///
+    /// If its peer fails, the request goes to another address, provided that it cannot be applied twice.
+    ///
+    /// - Parameter isStreamed: The body cannot be sent again once it has begun.
+    func execute(
+        _ request: HTTPClientRequest, isStreamed: Bool = false, timeout: TimeAmount? = nil,
+        acceptsFailure: Bool = false
+    ) async throws -> HTTPClientResponse {
+        var (endpoint, attemptsLeft) = (await selector.select(), selector.endpoints.count)
+        while true {
+            do {
+                return try await endpoint.execute(
+                    request, deadline: timeout.map { .now() + $0 } ?? .distantFuture,
+                    acceptsFailure: acceptsFailure)
+            } catch let error as ClientError where hasSeveralAddresses && error.isOfPeer {
+                selector.noteFailure()
+                let failed = exchange(&endpoint, with: await selector.select())
+                attemptsLeft -= 1
+                let isRepeatable = request.isIdempotent && !isStreamed
+                if endpoint !== failed, attemptsLeft > 0, isRepeatable || error.isBeforeSending {
+                    continue
+                }
+                switch error {
+                case .connectionLost(let address, let reason) where !isRepeatable && !isStreamed:
+                    throw ClientError.outcomeUnknown(address: address, reason: reason)
+                case .unreachable(_, let reason) where !selector.isAnyReachable:
+                    throw ClientError.unreachable(address: addressList, reason: reason)
+                default: throw error
+                }
             }
-            throw try await refusal(response)
-        } catch {
-            if !hasResponded.load(ordering: .relaxed), await isPlainRequestToTLSPort(error) {
-                throw ClientError.requiresTLS(address: address)
-            }
-            throw translated(error)
         }
+    }
+
+    /// Describes an error that occurred while a response was read.
+    func translated(_ error: any Error) -> any Error {
+        let described = selector.current.translated(error)
+        if (described as? ClientError)?.isOfPeer == true { selector.noteFailure() }
+        return described
     }
 
     func call(
@@ -244,5 +237,14 @@ package final class ServiceClient: Sendable {
         } catch {
             throw .notUnderstood(address: address, what: error.reason)
         }
+    }
+}
+
+extension HTTPClientRequest {
+    /// Whether it changes nothing, or has a key that every peer honours.
+    fileprivate var isIdempotent: Bool {
+        method == .GET || method == .HEAD || headers.contains(name: "Idempotency-Key")
+            || headers.contains(name: "Upload-Offset")
+            || url.hasPrefix("/bases/") || url.hasPrefix(APIPath.plans)
     }
 }

@@ -30,7 +30,7 @@ struct CompactCommand: AsyncParsableCommand {
 
     func run() async throws {
         let parameters = CompactionParameters(purgesAll: all, isDryRun: dryRun)
-        let report = try await service.withClient { client in
+        let report = try await service.withOnePeer { client in
             var report = try await client.startCompaction(parameters)
             var interval = Duration.milliseconds(20)
             while report.running {

@@ -7,7 +7,7 @@ struct DoctorCommand: AsyncParsableCommand {
         commandName: "doctor",
         abstract: "Check the connection, token, versions and cluster health.",
         discussion: """
-            Exits with 3 if the daemon responds but a check finds a problem.
+            Checks each address in --api. Exits with 3 if one responds but a check finds a problem.
 
             Examples:
               ingest-cli doctor --api https://store.example.org:9094
@@ -16,22 +16,50 @@ struct DoctorCommand: AsyncParsableCommand {
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func run() async throws {
-        let problems = try await service.withClient { client in
-            let version = try await client.version().version
-            try report("connected to \(client.address), version \(version)")
-            let peer = try await client.identity()
-            try report("access granted by peer \(peerText(peer.id, peer.peername))")
-            var problems = try await clusterProblems(client)
-            if version != Version.text {
-                problems.append(
-                    "ingest-cli is version \(Version.text) but the daemon is \(version); "
-                        + "install matching versions")
+        let configurations = try service.configurations()
+        var (problems, working) = ([String](), [(ServiceConfiguration, PeerDocument)]())
+        var failure: ClientError?
+        for configuration in configurations {
+            do {
+                let peer = try await ServiceClient.withClient([configuration]) {
+                    try await checkAddress(of: $0, &problems)
+                }
+                if let (first, known) = working.first, peer.id != known.id,
+                    !known.clusterPeers.contains(peer.id)
+                {
+                    problems.append(
+                        "\(configuration.baseURL) and \(first.baseURL) belong to different "
+                            + "clusters; list only the addresses of one")
+                } else {
+                    working.append((configuration, peer))
+                }
+            } catch let error as ClientError where configurations.count > 1 {
+                problems.append("\(configuration.baseURL) does not work: \(error)")
+                failure = failure ?? error
             }
-            return problems
         }
+        if working.isEmpty, let failure {
+            try problems.forEach(report)
+            throw CommandOutcome(CommandOutcome(failure).code, "none of the addresses works")
+        }
+        problems = try await ServiceClient.withClient(working.map(\.0), clusterProblems) + problems
         try problems.forEach(report)
         guard problems.isEmpty else { throw CommandOutcome(.partial, nil) }
         try report("nothing is wrong")
+    }
+
+    private func checkAddress(of client: ServiceClient, _ problems: inout [String]) async throws
+        -> PeerDocument
+    {
+        let version = try await client.version().version
+        try report("connected to \(client.address), version \(version)")
+        let peer = try await client.identity()
+        try report("access granted by peer \(peerText(peer.id, peer.peername))")
+        let mismatch =
+            "ingest-cli is version \(Version.text) but the daemon is \(version); "
+            + "install matching versions"
+        if version != Version.text, !problems.contains(mismatch) { problems.append(mismatch) }
+        return peer
     }
 
     private func clusterProblems(_ client: ServiceClient) async throws -> [String] {

@@ -54,7 +54,7 @@ struct HealthCommand: AsyncParsableCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            try Console.shared.print(try await service.withClient { try await $0.metrics() })
+            try Console.shared.print(try await service.withOnePeer { try await $0.metrics() })
         }
     }
 

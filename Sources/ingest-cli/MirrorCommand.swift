@@ -24,10 +24,10 @@ struct MirrorCommand: AsyncParsableCommand {
     @Argument(help: "Datasets, versions (NAME@7, NAME@TAG) or root CIDs. Default: all pins.")
     var names: [String] = []
 
-    @Option(help: "URL of the source.")
+    @Option(help: "URL of the source, or the URLs of several of its peers separated by commas.")
     var from: String
 
-    @Option(help: "URL of the destination.")
+    @Option(help: "URL of the destination, or the URLs of several of its peers.")
     var to: String
 
     @Option(help: "File with a token of the source, with the read scope.", completion: .file())
@@ -87,10 +87,10 @@ struct MirrorCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let origin = try service.configuration(
-            address: from, tokenFile: fromTokenFile, caFile: fromCaFile)
-        let target = try service.configuration(
-            address: to, tokenFile: toTokenFile, caFile: toCaFile)
+        let origin = try service.configurations(
+            addresses: from, tokenFile: fromTokenFile, caFile: fromCaFile)
+        let target = try service.configurations(
+            addresses: to, tokenFile: toTokenFile, caFile: toCaFile)
         do {
             try await ServiceClient.withClient(origin) { source in
                 try await ServiceClient.withClient(target) { try await copy(from: source, to: $0) }

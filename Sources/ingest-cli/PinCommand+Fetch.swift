@@ -40,7 +40,7 @@ extension PinCommand {
         func run() async throws {
             let baseItems = base.map { [QueryItem(name: "base", value: $0)] } ?? []
             let options = try pinFlags.queryItems() + baseItems
-            let (root, job) = try await service.withClient { client in
+            let (root, job) = try await service.withOnePeer { client in
                 let path = try await ContentPath(cid, owner: rootOptions.owner, client)
                 let root = try await resolve(path, client)
                 let queued = try await client.startFetch(
@@ -110,7 +110,7 @@ extension PinCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            let jobs = try await service.withClient { try await $0.fetchJobs() }
+            let jobs = try await service.withOnePeer { try await $0.fetchJobs() }
             if service.isJSON {
                 for job in jobs { try Console.shared.printLine(JSONBody.encode(job)) }
                 return
@@ -145,7 +145,7 @@ extension PinCommand {
             let path = try? await ContentPath(RawArgument(argument: job)) {
                 ResolutionDocument(root: $0)
             }
-            try await service.withClient { client in
+            try await service.withOnePeer { client in
                 let root = try await path?.terminal(client).description
                 let matching = try await client.fetchJobs().filter {
                     !$0.state.isFinal && ($0.id == job || $0.cid == root)

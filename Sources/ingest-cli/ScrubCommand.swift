@@ -27,7 +27,7 @@ struct ScrubCommand: AsyncParsableCommand {
     private static let interval = Duration.seconds(1)
 
     func run() async throws {
-        let status = try await service.withClient { client in
+        let status = try await service.withOnePeer { client in
             var status = start ? try await client.beginScrub() : try await client.scrubStatus()
             while wait, status.began != nil, status.ended == nil {
                 try await Task.sleep(for: Self.interval)

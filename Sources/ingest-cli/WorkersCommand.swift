@@ -16,7 +16,7 @@ struct WorkersCommand: AsyncParsableCommand {
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func run() async throws {
-        guard let workers = try await service.withClient({ try await $0.workers() }) else {
+        guard let workers = try await service.withOnePeer({ try await $0.workers() }) else {
             throw CommandOutcome(.refused, "this daemon does not report its workers; upgrade it")
         }
         if service.isJSON {

@@ -27,7 +27,8 @@ struct ArchivePartTests {
         #expect(ArchivePart.groups([first, other, invalid, second]) == separate)
         #expect(ArchivePart.groups([rootless, first]).count == 1)
 
-        let content = try ArchivePart.joined([first, second, rootless], scratch: MemoryScratch())
+        let content = try ArchivePart.joined(
+            [first, second, rootless], omitting: nil, scratch: MemoryScratch())
         let body = try RecipeBody(content, form: nil)
         var bytes: [UInt8] = []
         while let piece = try await body.next() { bytes += piece.withBytes { Array($0) } }

@@ -35,7 +35,17 @@ package struct ArchivePart {
     }
 
     /// One CARv1 with the roots and sections of all files.
-    static func joined(_ paths: [RawPath], scratch: any ScratchSpace) throws -> RecipeBody.Content {
+    ///
+    /// - Parameter isStored: Selects the blocks of the upload that this one continues.
+    static func joined(
+        _ paths: [RawPath], omitting isStored: ((CID) throws -> Bool)?, scratch: any ScratchSpace
+    )
+        throws -> RecipeBody.Content
+    {
+        let filter = isStored.map { ArchiveFilter(omitting: $0, scratch: scratch) }
+        for path in paths where filter != nil {
+            try filter?.noteLinks(in: ArchivePart(path).sections, of: open(path))
+        }
         let recipe = try ArchiveRecipe(scratch: scratch)
         var (roots, seen, locations) = ([CID](), Set<CID>(), [[UInt8]: RawPath]())
         for (number, path) in paths.enumerated() {
@@ -44,11 +54,18 @@ package struct ArchivePart {
             locations[name] = path
             try recipe.append(
                 .file(ArchiveRecipe.File(ImportPath(components: [name]), part.status)))
-            var rest = part.sections
-            while !rest.isEmpty {
-                let piece = rest.prefix(FormReader.pieceByteCount)
-                try recipe.append(.section(ArchiveRecipe.Section(head: [], content: piece)))
-                rest = rest.dropFirst(piece.count)
+            func append(_ range: Range<Int>) throws {
+                var rest = range
+                while !rest.isEmpty {
+                    let piece = rest.prefix(FormReader.pieceByteCount)
+                    try recipe.append(.section(ArchiveRecipe.Section(head: [], content: piece)))
+                    rest = rest.dropFirst(piece.count)
+                }
+            }
+            if let filter {
+                try filter.forEachKeptRange(in: part.sections, of: open(path), append)
+            } else {
+                try append(part.sections)
             }
         }
         guard let root = roots.first else {
@@ -63,8 +80,12 @@ package struct ArchivePart {
     /// Whether a root is `bafkqaaa`, the empty inline block.
     static func isPlaceholder(_ root: CID) -> Bool { root.codec == .raw && root.identityData == [] }
 
+    private static func open(_ path: RawPath) throws -> FileDescriptor {
+        try Directory.current.openFile(path.bytes, followingLinks: true)
+    }
+
     private init(_ path: RawPath) throws {
-        let file = try Directory.current.openFile(path.bytes, followingLinks: true)
+        let file = try Self.open(path)
         let status = try file.loadStatus()
         var (reader, start, end) = (CARReader(), 0, status.byteCount)
         var header: CARHeader?

@@ -114,8 +114,26 @@ package struct ArchiveExport {
             seed: UInt64.random(in: 0...UInt64.max))
         var writer = CARWriter()
         try writer.writeHeader(roots: [root]) { bytes, _ in try emit(bytes) }
-        while let section = try await nextSection(of: &archive) {
-            _ = try section.block.withUnsafeBytes { try completeness.add(section.cid, $0) }
+        var failoverCount = 0
+        while true {
+            let section: CARReader.Section
+            do {
+                guard let next = try await archive.next() else { break }
+                section = next
+            } catch ClientError.connectionLost where client.hasSeveralAddresses && failoverCount < 2
+            {
+                // An archive cannot begin in the middle, so the written blocks arrive again.
+                failoverCount += 1
+                archive = try await VerifiedArchive(root, in: dataset, from: client, meter: meter)
+                continue
+            } catch ClientError.connectionLost(_, let reason) {
+                // The service also closes the connection when it reaches a block that it cannot read.
+                throw DownloadError.failed(
+                    "the CAR download stopped early: \(reason); retry, or check the dataset with "
+                        + "ingest-cli verify")
+            }
+            let added = try section.block.withUnsafeBytes { try completeness.add(section.cid, $0) }
+            if failoverCount > 0, added == .duplicate { continue }
             try writer.writeSection(section.cid, section.block) { bytes, _ in try emit(bytes) }
         }
         do {
@@ -123,17 +141,6 @@ package struct ArchiveExport {
         } catch {
             if case CARImportError.scratch = error { throw error }
             throw VerificationError.incomplete(root: root, reason: "\(error)")
-        }
-    }
-
-    private func nextSection(of archive: inout VerifiedArchive) async throws -> CARReader.Section? {
-        do {
-            return try await archive.next()
-        } catch ClientError.connectionLost(_, let reason) {
-            // The service also closes the connection when it reaches a block that it cannot read.
-            throw DownloadError.failed(
-                "the CAR download stopped early: \(reason); retry, or check the dataset with "
-                    + "ingest-cli verify")
         }
     }
 }

@@ -9,7 +9,8 @@ import IngestAPI
 /// print(root.cid)
 /// ```
 public struct IngestService: Sendable {
-    /// `SCHEME://HOST[:PORT][/PREFIX]`. An `https` address honours `HTTPS_PROXY` and `NO_PROXY`.
+    /// `SCHEME://HOST[:PORT][/PREFIX]`, or several addresses of one cluster, separated by commas. The
+    /// client then uses whichever works. An `https` address honours `HTTPS_PROXY` and `NO_PROXY`.
     public var address: String
     /// A bearer token if the service requires one: with the `ingest` scope to write, `read` to read.
     public var token: String?
@@ -42,7 +43,7 @@ public struct IngestService: Sendable {
         try await withClient { client in
             let (input, parameters) = (try tree.makeInput(), try options.parameters(for: tree))
             let identity =
-                try [client.address, QueryString.encode(parameters.queryItems)]
+                try [client.addressList, QueryString.encode(parameters.queryItems)]
                 + tree.identity(input)
             var context = try UploadContext(
                 client, retryDuration: options.retryDuration, notify: onNotice)
@@ -63,7 +64,8 @@ public struct IngestService: Sendable {
     /// Runs one public call, and converts its errors.
     func withClient<Value>(_ body: (ServiceClient) async throws -> Value) async throws -> Value {
         do {
-            return try await ServiceClient.withClient(try configuration(), body)
+            return try await ServiceClient.withClient(
+                try ServiceConfiguration.all(in: address).map(completed), body)
         } catch let error as CallerError {
             throw error.cause
         } catch {
@@ -72,8 +74,8 @@ public struct IngestService: Sendable {
         }
     }
 
-    private func configuration() throws -> ServiceConfiguration {
-        var configuration = try ServiceConfiguration(address: address)
+    private func completed(_ plain: ServiceConfiguration) throws -> ServiceConfiguration {
+        var configuration = plain
         configuration.token = token.map { TextFile.trimmed($0) }
         configuration.caFile = trustedCertificates.map { (path: "trustedCertificates", text: $0) }
         configuration.proxy = try ForwardProxy.selected(

@@ -23,11 +23,12 @@ struct RootCopy {
     /// An upload for another version of the same root must not be resumed.
     private var identity: [String] {
         let version = parameters.pin.version.number.map { [parameters.pin.name, "\($0)"] }
-        return ["mirror", context.client.address, "\(root)"] + (version ?? [])
+        return ["mirror", context.client.addressList, "\(root)"] + (version ?? [])
     }
 
     /// - Returns: The bytes that this process sent.
     func run() async throws -> Int {
+        try await context.adoptSavedUpload(identity)
         let (state, meter) = (try SavedUploads(identity), ProgressMeter())
         var restartCount = 0
         while true {
@@ -36,6 +37,17 @@ struct RootCopy {
                 try await transfer(open(state, listsBase: restartCount > 0), state, meter)
                 try state.remove()
                 return meter.transferredByteCount
+            } catch let stranded as UploadStranded {
+                // The blocks are sent again, and those in its sealed shards are not stored twice.
+                let previous = try await context.predecessor(stranded.upload, listsBlocks: false)
+                guard var saved = try state.load() else { continue }
+                let base = saved.base.flatMap {
+                    state.loadBlocks(of: $0, scratch: context.workshop.scratch)
+                }
+                (saved.upload, saved.predecessor) = ("", previous?.upload)
+                (saved.seed, saved.fingerprints) = (Self.makeSeed(), fingerprints)
+                try state.clear()
+                try state.save(saved, base: base)
             } catch let error as ClientError where error.endsUpload {
                 let stale: [ErrorCode?] = [
                     .uploadGone, .uploadNotFound, .uploadComplete, .baseBlockMissing, .pinNotFound,
@@ -46,6 +58,7 @@ struct RootCopy {
                     throw error
                 }
                 context.notify("\(root): starting over: \(error.cause)")
+                if let saved = try state.load(), saved.predecessor != nil { try await abort(saved) }
                 try state.clear()
             } catch let error as MirrorSourceError where error.cause.endsUpload {
                 try await discard(state)
@@ -88,11 +101,18 @@ struct RootCopy {
             let key = saved.seed.map { "\($0)" }.joined(separator: "-")
             saved.upload = try await retries.run {
                 try await context.client.openUpload(
-                    parameters, .car, contentType: nil, byteCount: nil, lease: nil, key: key)
+                    parameters, .car, contentType: nil, byteCount: nil, lease: nil, key: key,
+                    continuing: saved.predecessor)
             }
             try state.save(saved, base: nil)
+            try state.saveOrigin(of: saved.upload, identity, context.client)
         }
-        let position = try await retries.run { try await context.client.position(of: saved.upload) }
+        var wait = CoordinatorWait(patience: retries.patience, canContinue: true)
+        let position = try await retries.run {
+            let position = try await context.client.position(of: saved.upload)
+            if case .stranded(let status) = position { throw try wait.check(status) }
+            return position
+        }
         guard case .open(let offset) = position else {
             throw ClientError.refused(
                 ErrorDocument(.uploadGone, "an earlier copy is no longer current"))
@@ -130,11 +150,15 @@ struct RootCopy {
             }
         }
         let saved = SavedUpload(
-            upload: "", seed: [.random(in: 0...UInt64.max), .random(in: 0...UInt64.max)],
+            upload: "", seed: Self.makeSeed(),
             bodyByteCount: 0, fingerprints: fingerprints,
             base: base.map { .init(root: "\($0.root)", isComplete: $0.isComplete) })
         try state.save(saved, base: base)
         return (saved, base)
+    }
+
+    private static func makeSeed() -> [UInt64] {
+        [.random(in: 0 ... .max), .random(in: 0 ... .max)]
     }
 
     /// Of all parameters, and of those for the storage.
@@ -155,7 +179,7 @@ struct RootCopy {
             client: context.client, upload: upload.id, body: StreamBody(body, from: upload.offset),
             sizeLimit: context.sizeLimit, pace: context.pace, meter: meter,
             retries: context.retries,
-            isWatched: false)
+            isWatched: false, canContinue: true)
         var (retries, reached) = (context.retries, 0)
         try await context.progress.showing(meter, totalByteCount: nil) {
             while true {

@@ -67,7 +67,7 @@ package struct DatasetPut: Sendable {
         {
             context.base = .disabled
         }
-        let request = [client.address, QueryString.encode(parameters.queryItems)]
+        let request = [client.addressList, QueryString.encode(parameters.queryItems)]
         // Not part of the identity: the dataset may have been created since the interrupted run.
         parameters.target?.datasetID = datasetID
         self.target = target

@@ -15,6 +15,8 @@ struct ResumingTransfer {
     let retries: Retries
     /// Somebody looks at the meter.
     let isWatched: Bool
+    /// Whether the source can be read again, so that another upload can continue this one.
+    let canContinue: Bool
 
     /// - Returns: The root as it is found here, and what the service says of it.
     /// - Throws: What trying again would not change; and what happened last, when nothing got through for
@@ -26,6 +28,7 @@ struct ResumingTransfer {
         // Where the request before has begun, and whether it was answered with success.
         var former: UInt64?
         var wasTaken = false
+        var wait = CoordinatorWait(patience: retries.patience, canContinue: canContinue)
         while true {
             var isSending = false
             let limit = sizeLimit.byteCount
@@ -37,6 +40,7 @@ struct ResumingTransfer {
                     if root == nil, let end = body.byteCount { try await body.begin(at: end) }
                     if root == nil { root = try await body.finish() }
                     if let root { return (root, AddedOutput(name: "", cid: stored)) }
+                case .stranded(let status): throw try wait.check(status)
                 case .open(let offset):
                     try check(offset, isBehind: wasTaken ? former : nil)
                     if former.map({ offset > $0 }) ?? true { retries.noteProgress() }

@@ -1,5 +1,4 @@
 import FileImport
-import Glibc
 import IngestAPI
 import Multiformats
 import PosixIO
@@ -16,6 +15,8 @@ struct SavedUpload: Codable {
     var base: Base?
     /// See `UploadBatch`.
     var batch: String?
+    /// The upload that this one continues.
+    var predecessor: String?
 
     struct Base: Codable {
         var root: String
@@ -32,6 +33,8 @@ final class SavedUploads: Sendable {
     private let lock: DirectoryLock
     private var path: String { directory + "/upload.json" }
     private var blocksPath: String { directory + "/base-blocks" }
+    private var inheritedPath: String { directory + "/inherited-blocks" }
+    private var originPath: String { directory + "/origin" }
     private var batchPath: String { directory + "/batch" }
     var sectionsPath: String { directory + "/sections" }
 
@@ -66,15 +69,53 @@ final class SavedUploads: Sendable {
         return bytes.flatMap { try? JSONBody.decode(SavedUpload.self, from: $0) }?.batch
     }
 
-    private static func directory(for words: [String]) throws -> String {
-        guard let home = ClientDirectory.state else {
-            throw IOError("find", "a home directory", .system(ENOENT))
+    /// Takes over the state that an earlier process left for the same source under another address,
+    /// if this service knows its upload.
+    ///
+    /// - Parameter words: Contain the client's `addressList`.
+    static func adopt(_ words: [String], _ client: ServiceClient) async throws {
+        // Whatever cannot be read here cannot be resumed either.
+        guard !words.isEmpty, !exists(words), let folder = try? StateFile.path("uploads"),
+            let names = try? FileSystem.loadNames(ifPresent: folder), !names.isEmpty
+        else { return }
+        let source = try origin(of: words, client)
+        for other in names.map({ "\(folder)/\($0)" }) {
+            guard let bytes = try? FileSystem.loadFile(other + "/origin", byteLimit: 256),
+                bytes.starts(with: source.utf8), let lock = try? DirectoryLock(other)
+            else { continue }
+            let upload = String(decoding: bytes.dropFirst(source.utf8.count), as: UTF8.self)
+            guard try await client.uploadIfKnown(upload) != nil else { continue }
+            try SavedUploads(words).remove()
+            try withExtendedLifetime(lock) {
+                try FileSystem.rename(other, to: directory(for: words))
+            }
+            return
         }
-        var bytes: [UInt8] = []
-        for word in words { bytes.appendRun(Array(word.utf8)) }
-        let digest = try bytes.withUnsafeBytes { try BlockHasher(.sha2_256).digest($0) }
-        let name = digest[..<16].map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-        return "\(home)/uploads/\(name)"
+    }
+
+    /// Lets `adopt` find the saved upload.
+    func saveOrigin(of upload: String, _ words: [String], _ client: ServiceClient) throws {
+        let text = try Self.origin(of: words, client) + upload
+        try FileSystem.saveFile(originPath, Array(text.utf8), permissions: 0o600)
+    }
+
+    private static func origin(of words: [String], _ client: ServiceClient) throws -> String {
+        try StateFile.name(for: words.filter { $0 != client.addressList }) + " "
+    }
+
+    private static func directory(for words: [String]) throws -> String {
+        try StateFile.path("uploads", for: words)
+    }
+
+    /// The predecessor of a saved upload, with the blocks that the upload omits; `nil` if they are lost.
+    func loadPredecessor(_ upload: String, hasBlocks: Bool, scratch: any ScratchSpace)
+        -> Predecessor?
+    {
+        guard hasBlocks else { return Predecessor(upload: upload) }
+        let blocks = BaseBlocks.none(scratch: scratch)
+        return (try? blocks.load(from: inheritedPath)).map {
+            Predecessor(upload: upload, blocks: blocks)
+        }
     }
 
     /// - Returns: `nil` if the list is lost, so that the upload cannot be resumed.
@@ -97,8 +138,9 @@ final class SavedUploads: Sendable {
             SavedUpload.self, from: FileSystem.loadFile(path, byteLimit: Self.fileByteLimit))
     }
 
-    func save(_ upload: SavedUpload, base: BaseBlocks?) throws {
+    func save(_ upload: SavedUpload, base: BaseBlocks?, inherited: BaseBlocks? = nil) throws {
         var upload = upload
+        try inherited?.save(to: inheritedPath)
         if let base {
             upload.base = .init(root: base.root.description, isComplete: base.isComplete)
         }
@@ -122,7 +164,7 @@ final class SavedUploads: Sendable {
     /// Forgets the upload and keeps the lock.
     func clear() throws {
         try FileSystem.removeFile(path)
-        try FileSystem.removeFile(blocksPath)
+        for list in [blocksPath, inheritedPath, originPath] { try FileSystem.removeFile(list) }
         try FileSystem.removeFile(sectionsPath)
         try FileSystem.removeFile(batchPath)
     }

@@ -8,7 +8,7 @@ extension SourceUpload {
     private var subject: [String] {
         get throws {
             let place = [
-                client.address, parameters.pin.name, parameters.target?.path.description ?? "",
+                client.addressList, parameters.pin.name, parameters.target?.path.description ?? "",
             ]
             return try ["refused"] + place + input.absolutePaths()
         }

@@ -15,31 +15,79 @@ extension SourceUpload {
         input.createClientDirectories()
         try await replaceRefusedUpload()
         var upload = self
-        if context.isResumable, input.stream == nil, SavedUploads.exists(identity) {
-            upload.lockedState = try remember()
+        try await context.adoptSavedUpload(identity)
+        try upload.lockSavedState()
+        let report = EntryReport()
+        let onEntry: EntryLog.Handler = { [onEntry = context.onEntry] in
+            if report.admit() { try onEntry($0) }
         }
         var isRetry = false
         var live = input.live ?? LiveFiles(keepsGoing: false)
         var restartCount = 0
         while true {
+            upload.context.onEntry = onEntry
+            let failure: any Error
             do {
                 return try await upload.attempt(listsBase: isRetry)
-            } catch let error as ClientError where upload.canReplan(after: error) {
+            } catch {
+                failure = error
+            }
+            let stranded = failure as? UploadStranded
+            let cause = stranded?.cause ?? failure
+            let isChanged = cause is FileChanged || cause is SourceChanged
+            report.beginWalk(isChanged: isChanged)
+            if let error = cause as? ClientError, upload.canReplan(after: error),
+                restartCount < Self.restartLimit
+            {
                 context.notify("starting over because the base changed: \(error.cause)")
-                if isRetry { upload.context.base = .disabled }
-                (upload.lockedState, isRetry) = (nil, true)
-            } catch let error where error is FileChanged || error is SourceChanged {
-                guard isPlannable, context.isResumable, restartCount < Self.restartLimit else {
-                    throw error
-                }
-                let change = error as? FileChanged
-                let what = change.map { "\($0.path) changed" } ?? (error as? SourceChanged)?.what
+                // A continued upload may have lost one of its inherited shards instead.
+                if isRetry, upload.predecessor == nil { upload.context.base = .disabled }
+                isRetry = true
+                if upload.predecessor != nil { restartCount += 1 }
+            } else if isChanged, isPlannable, context.isResumable, restartCount < Self.restartLimit
+            {
+                let change = cause as? FileChanged
+                let what = change.map { "\($0.path) changed" } ?? (cause as? SourceChanged)?.what
                 context.notify("starting over because the source changed: \(what ?? "")")
                 if let change { live.noteChange(change) }
                 restartCount += 1
-                (upload.lockedState, upload.input.live) = (nil, live)
-                upload.context.onEntry = context.onEntry
+                upload.input.live = live
+            } else if stranded != nil, !isChanged, restartCount < Self.restartLimit {
+                if stranded?.cause != nil { restartCount += 1 }
+            } else {
+                let open = stranded?.upload ?? upload.predecessor?.upload
+                guard let open, !(cause is UploadInterruption), !(cause is VerificationError),
+                    stranded != nil || (cause as? ClientError)?.endsUpload != true
+                else { throw cause }
+                throw UploadInterruption.stillOpen(upload: open, cause: cause)
             }
+            upload.lockedState = nil
+            if let open = stranded?.upload ?? upload.predecessor?.upload {
+                try await upload.prepareToContinue(open)
+            }
+        }
+    }
+
+    /// Whether the blocks to send must be selected again, because the source or the store changed.
+    static func needsNewPlan(after error: any Error) -> Bool {
+        error is FileChanged || error is SourceChanged
+            || (error as? ClientError)?.errorCode == .baseBlockMissing
+    }
+
+    private mutating func lockSavedState() throws {
+        guard context.isResumable, input.stream == nil, SavedUploads.exists(identity) else {
+            return
+        }
+        lockedState = try remember()
+    }
+
+    /// If the upload has ended instead, the next attempt learns how from the saved state.
+    private mutating func prepareToContinue(_ upload: String) async throws {
+        try lockSavedState()
+        do {
+            predecessor = try await context.predecessor(upload, listsBlocks: omitsStoredLeaves)
+        } catch {
+            throw UploadInterruption.stillOpen(upload: upload, cause: error)
         }
     }
 
@@ -63,6 +111,9 @@ extension SourceUpload {
             && Set(input.trees.map(\.name)).count == input.trees.count
     }
 
+    /// Any other source is sent again, and the service does not store it twice.
+    private var omitsStoredLeaves: Bool { isPlannable || isArchive }
+
     private func canReplan(after error: ClientError) -> Bool {
         guard isPlannable, context.isResumable, context.base != .disabled else { return false }
         // Only a default base may be replaced by another one.
@@ -75,8 +126,11 @@ extension SourceUpload {
     /// - Parameter listsBase: Downloads the list of the base's blocks. Unlike a lookup, it never
     ///   includes a dead node whose children are gone.
     private mutating func attempt(listsBase: Bool) async throws -> Outcome {
-        if let saved = try lockedState?.load(), isPlannable {
-            if let outcome = try await resume(saved) { return outcome }
+        if predecessor == nil, let saved = try lockedState?.load() {
+            try await context.awaitCoordinator(of: saved.upload)
+            if isPlannable || saved.predecessor != nil, let outcome = try await resume(saved) {
+                return outcome
+            }
         }
         guard let found = try await context.describeBase(name: parameters.pin.name) else {
             return try await sendWithoutBase()
@@ -96,7 +150,7 @@ extension SourceUpload {
 
     /// A form fails if any entry changes. A plan fixes the tree first and then needs only its bytes.
     private mutating func sendWithoutBase() async throws -> Outcome {
-        guard input.live != nil, isPlannable else { return try await send() }
+        guard input.live != nil || predecessor != nil, isPlannable else { return try await send() }
         let none = BaseBlocks.none(scratch: context.workshop.scratch)
         return try await send(plannedAgainst: none, cache: makeCache())
     }
@@ -115,6 +169,14 @@ extension SourceUpload {
     private mutating func resume(_ saved: SavedUpload) async throws -> Outcome? {
         guard let lockedState else { return nil }
         var upload = self
+        if let earlier = saved.predecessor {
+            upload.predecessor = lockedState.loadPredecessor(
+                earlier, hasBlocks: omitsStoredLeaves, scratch: context.workshop.scratch)
+            if upload.predecessor == nil {
+                try lockedState.clear()
+                throw UploadStranded(upload: saved.upload)
+            }
+        }
         if let earlier = saved.base {
             guard let base = lockedState.loadBlocks(of: earlier, scratch: context.workshop.scratch),
                 context.base != .disabled || base.isNone
@@ -124,7 +186,7 @@ extension SourceUpload {
                 try lockedState.clear()
                 return nil
             }
-            upload = partial(try await makePlan(base, cache: makeCache()))
+            upload = upload.partial(try await upload.makePlan(base, cache: makeCache()))
             context.onEntry = { _ in }
         }
         if let outcome = try await upload.sendRemainder() { return outcome }
@@ -176,7 +238,7 @@ extension SourceUpload {
         }
         base.lookupBudget = max(base.lookupBudget, (planner.baseFileCount ?? 0) / 16)
         planner.lookUp = { [context] in try await context.lookUp($0, in: base) }
-        planner.newBlocks = newBlocks
+        (planner.newBlocks, planner.inherited) = (newBlocks, predecessor?.blocks)
         do {
             let plan = try await context.progress.showing(meter, totalByteCount: nil) {
                 try await planner.plan(input, meter: meter)

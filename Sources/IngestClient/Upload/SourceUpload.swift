@@ -24,6 +24,8 @@ package struct SourceUpload: Sendable {
     var plan: VersionPlan?
     /// The resume state, if an earlier process left one.
     var lockedState: SavedUploads?
+    /// Set when this upload continues with the sealed shards of another.
+    var predecessor: Predecessor?
 
     package init(
         _ input: AddInput, _ parameters: AddParameters, identity: [String],
@@ -63,6 +65,9 @@ package struct SourceUpload: Sendable {
         var body: any SourceBody
         let meter: ProgressMeter
         let log: EntryLog
+
+        /// Makes the service recognize a repeated request.
+        var key: String { "\(seed[0])-\(seed[1])" }
     }
 
     /// Sends `plan`, or else the whole source.
@@ -75,12 +80,13 @@ package struct SourceUpload: Sendable {
         guard let manifest else { return try await stream() }
         // The next process must recognize a conditional upload too, unless it can by its batch.
         let needsState = isConditional && parameters.pin.version.batch == nil
-        guard needsState || manifest.bodyByteCount >= Self.resumableByteCount else {
+        guard needsState || predecessor != nil || manifest.bodyByteCount >= Self.resumableByteCount
+        else {
             forget(lockedState)
             return try await sendSmall(try makeWork(manifest, isForm: true), manifest)
         }
         let memory = try lockedState ?? remember()
-        let known = try await known(memory, manifest)
+        let known = predecessor == nil ? try await known(memory, manifest) : nil
         return try await inPieces(
             try makeWork(manifest, isForm: !isArchive, seed: known?.seed), known?.upload,
             memory, fingerprints: manifest.fingerprints)
@@ -156,28 +162,18 @@ package struct SourceUpload: Sendable {
                 if let upload {
                     id = upload
                 } else {
-                    let format: UploadParameters.Format =
-                        isArchive ? .car : input.archive == nil ? .multipart : .tar
-                    let contentType = format == .multipart ? work.contentType : nil
-                    let key = "\(work.seed[0])-\(work.seed[1])"
-                    let lease = memory == nil ? Self.streamLease : nil
-                    let opening = { @Sendable [client, parameters] in
-                        try await client.openUpload(
-                            parameters, format, contentType: contentType,
-                            byteCount: byteCount, lease: lease,
-                            key: key)
-                    }
-                    id = try await retries.run {
-                        try await Self.finishing(opening)
-                    }
+                    id = try await open(
+                        work, lease: memory == nil ? Self.streamLease : nil, &retries)
                     upload = id
                     if let byteCount, let saved = memory {
                         do {
                             try saved.save(
                                 SavedUpload(
                                     upload: id, seed: work.seed, bodyByteCount: byteCount,
-                                    fingerprints: fingerprints, batch: parameters.pin.version.batch),
-                                base: plan?.base)
+                                    fingerprints: fingerprints, batch: parameters.pin.version.batch,
+                                    predecessor: predecessor?.upload),
+                                base: plan?.base, inherited: predecessor?.blocks)
+                            try saved.saveOrigin(of: id, identity, client)
                         } catch let error as IOError {
                             warnOfForgetting(error)
                             memory = nil
@@ -189,7 +185,8 @@ package struct SourceUpload: Sendable {
                     client: client, upload: id, body: body, sizeLimit: context.sizeLimit,
                     pace: context.pace,
                     meter: meter,
-                    retries: retries, isWatched: context.progress.isShown)
+                    retries: retries, isWatched: context.progress.isShown,
+                    canContinue: input.stream == nil)
                 let (root, received) = try await transfer.run()
                 var answer = received
                 let lacksEdit = parameters.target != nil && answer.edit?.entry == nil
@@ -207,8 +204,36 @@ package struct SourceUpload: Sendable {
         } catch {
             await body.abandon()
             if let upload { throw await outcome(of: error, upload, memory) }
-            forget(memory)
+            // The saved state still leads to the predecessor.
+            if predecessor == nil { forget(memory) }
             throw error
+        }
+    }
+
+    /// - Returns: The upload's ID.
+    private func open(_ work: Work, lease: Duration?, _ retries: inout Retries) async throws
+        -> String
+    {
+        let format: UploadParameters.Format =
+            isArchive ? .car : input.archive == nil ? .multipart : .tar
+        let contentType = format == .multipart ? work.contentType : nil
+        let opening = {
+            @Sendable [
+                client, parameters, predecessor, key = work.key, byteCount = work.body.byteCount
+            ] in
+            try await client.openUpload(
+                parameters, format, contentType: contentType, byteCount: byteCount, lease: lease,
+                key: key, continuing: predecessor?.upload)
+        }
+        // The service reads the index of each inherited shard first.
+        let usual = retries.patience
+        retries.patience += .milliseconds(20) * (predecessor?.shardCount ?? 0)
+        defer { retries.patience = usual }
+        do {
+            return try await retries.run { try await Self.finishing(opening) }
+        } catch let error as ClientError where error.hasEndedPredecessor {
+            guard let predecessor else { throw error }
+            throw UploadStranded(upload: predecessor.upload, cause: error)
         }
     }
 
@@ -236,12 +261,15 @@ package struct SourceUpload: Sendable {
             let result = try await context.progress.showing(
                 work.meter, totalByteCount: body.byteCount.map { Int($0) }
             ) {
+                // A peer that has failed may have committed the request.
+                let key = isRepeatable && client.hasSeveralAddresses ? work.key : nil
                 let send = {
                     try await client.add(
                         parameters, contentType: work.contentType, byteCount: body.byteCount,
+                        key: key,
                         body: MeteredBody(Throttle.body(body, context.pace), at: 0, work.meter))
                 }
-                let answer =
+                var answer =
                     if isRepeatable {
                         try await retries.run {
                             try await body.begin(at: 0)
@@ -250,7 +278,10 @@ package struct SourceUpload: Sendable {
                     } else {
                         try await send()
                     }
-                return try stored(try await body.finish(), answer, work)
+                let root = try await body.finish()
+                // The response to a repeated put does not describe its entry again.
+                if key != nil, answer.edit?.entry == nil { answer.edit?.entry = "\(root.cid)" }
+                return try stored(root, answer, work)
             }
             try work.log.closeBefore(result.root)
             return result
@@ -277,9 +308,10 @@ package struct SourceUpload: Sendable {
         let body: any SourceBody
         if let plan {
             body = try RecipeBody(input, plan, form: isForm ? writer : nil)
-        } else if isArchive, input.trees.count > 1 {
+        } else if isArchive, input.trees.count > 1 || predecessor != nil {
             let content = try ArchivePart.joined(
-                input.trees.map(\.argument), scratch: context.workshop.scratch)
+                input.trees.map(\.argument), omitting: predecessor?.blocks?.contains,
+                scratch: context.workshop.scratch)
             body = try RecipeBody(content, form: isForm ? writer : nil)
         } else if isArchive {
             body = try ArchiveBody(
@@ -379,6 +411,11 @@ package struct SourceUpload: Sendable {
                 old.fingerprints == manifest.fingerprints ? nil : "its new blocks differ"
             }
         if let change {
+            // What its predecessors have stored is still useful.
+            if predecessor != nil, try await context.isOpen(saved.upload) {
+                context.notify("the source changed: \(change)")
+                throw UploadStranded(upload: saved.upload)
+            }
             context.notify(
                 "aborting upload \(saved.upload) and starting over because the source changed: "
                     + change)
@@ -394,6 +431,7 @@ package struct SourceUpload: Sendable {
                     _ = try await retries.run { try await client.allocation(root, owner: nil) }
                 } catch ClientError.refused(let document) where document.status == 403 {}
                 context.notify("upload \(saved.upload) is complete")
+            case .stranded: break
             case .open(let offset):
                 context.notify(
                     "resuming upload \(saved.upload) from byte \(offset) of "
@@ -416,6 +454,10 @@ package struct SourceUpload: Sendable {
     ) async -> any Error {
         let isOver: Bool
         switch error {
+        case is UploadStranded: return error
+        // What its predecessors have stored is still useful.
+        case _ where predecessor != nil && Self.needsNewPlan(after: error):
+            return UploadStranded(upload: upload, cause: error)
         case is SourceChanged, is FileChanged, is FileOfUnknownSize, is CARError, is UnpackError,
             ImportError.pathConflict, ImportError.hardLinkWithoutFile:
             await abort(upload)

@@ -61,15 +61,30 @@ final class BaseBlocks {
         }
     }
 
+    /// The blocks in the sealed shards of an open upload.
+    static func sealed(in upload: String, _ client: ServiceClient, scratch: any ScratchSpace)
+        async throws -> BaseBlocks
+    {
+        let blocks = none(scratch: scratch)
+        _ = try await blocks.addKeys(at: APIPath.upload(escaped(upload)) + "/blocks", client)
+        return blocks
+    }
+
     private func download(_ client: ServiceClient) async throws {
-        let response = try await client.execute(client.request(.GET, "/bases/\(root)/blocks"))
+        isComplete = try await addKeys(at: "/bases/\(root)/blocks", client)
+        isExhaustive = true
+    }
+
+    /// - Returns: Whether the service declares the list complete.
+    private func addKeys(at path: String, _ client: ServiceClient) async throws -> Bool {
+        let response = try await client.execute(client.request(.GET, path))
         var stream = ContentStream(response.body, client)
         partialKey = []
         while let piece = try await stream.next() { try add(piece.withBytes { Array($0) }) }
         guard partialKey.isEmpty else {
             throw ClientError.notUnderstood(address: client.address, what: "a truncated block list")
         }
-        (isComplete, isExhaustive) = (response.headers.first(name: "Base-Complete") == "?1", true)
+        return response.headers.first(name: "Base-Complete") == "?1"
     }
 
     func insert(_ cid: CID) throws { try table.insert(SpillKey(cid.multihashKey32), 0) }

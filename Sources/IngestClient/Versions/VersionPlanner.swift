@@ -59,6 +59,8 @@ final class VersionPlanner: BlockSink {
     var baseFileCount: Int?
     /// Adds to `base` those of the blocks that it has. Required unless `base` is exhaustive.
     var lookUp: (([CID]) async throws -> Void)?
+    /// The blocks of the upload that this one continues. Its leaves are omitted.
+    var inherited: BaseBlocks?
     /// Also receives each block of the partial CAR. Requires an exhaustive `base`.
     var newBlocks: (any BlockSink)?
 
@@ -170,6 +172,12 @@ final class VersionPlanner: BlockSink {
         guard try !base.contains(cid),
             try planned.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
         else { return }
+        if try inherited?.contains(cid) == true,
+            !block.prefix.isEmpty || cid.isFileLeaf(head: block.payload, byteCount: block.byteCount)
+        {
+            storedByteCount += UInt64(block.byteCount)
+            return
+        }
         var section = ArchiveRecipe.Section(
             head: [], content: fileOffset..<fileOffset + content.count)
         CARWriter.appendSectionHead(cid, blockByteCount: block.byteCount, to: &section.head)

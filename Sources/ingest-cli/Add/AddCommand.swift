@@ -189,7 +189,7 @@ struct AddCommand: AsyncParsableCommand {
     ) async throws -> Bool {
         let context = try makeContext(client, bar)
         let target = try await targetDataset(parameters, context)
-        let (uploads, batch) = try makeUploads(
+        let (uploads, batch) = try await makeUploads(
             inputs, ignoring: rules,
             target.recordingCIDOptions(in: parameters), target, context)
         let queue = UploadQueue(
@@ -227,7 +227,7 @@ struct AddCommand: AsyncParsableCommand {
     private func makeUploads(
         _ inputs: [AddInput], ignoring rules: TypedFile?, _ parameters: AddParameters,
         _ target: TargetDataset, _ context: UploadContext
-    ) throws -> ([SourceUpload], UploadBatch?) {
+    ) async throws -> ([SourceUpload], UploadBatch?) {
         var identities = try inputs.map { try identity(of: $0, ignoring: rules, context.client) }
         guard inputs.count > 1, target.hasNumberedVersions else {
             let uploads = zip(inputs, identities).map {
@@ -237,6 +237,7 @@ struct AddCommand: AsyncParsableCommand {
         }
         // An upload that was opened outside the batch must not be resumed as a part of it.
         identities = identities.map { $0.isEmpty ? [] : $0 + ["batch of \(inputs.count)"] }
+        for identity in identities { try await context.adoptSavedUpload(identity) }
         let batch = try UploadBatch(
             resuming: identities, after: target.entry?.latest,
             isConditional: pinFlags.ifVersion != nil && context.isResumable, notify: Console.notify)
@@ -262,7 +263,7 @@ struct AddCommand: AsyncParsableCommand {
     ) throws -> [String] {
         guard case .trees = input.source else { return [] }
         let query = QueryString.encode(try importFlags.queryItems() + pinFlags.queryItems())
-        return try [client.address, query]
+        return try [client.addressList, query]
             + sourceFlags.identity(of: input, ignoring: rules, isWrapped: wrapWithDirectory)
     }
 

@@ -13,7 +13,7 @@ enum OutputEncoding: String, ExpressibleByArgument, CaseIterable {
 struct ServiceOptions: ParsableArguments {
     @Option(
         help:
-            "Service URL, with an optional path prefix. Default: INGEST_API, or http://127.0.0.1:9094."
+            "Service URL, or the URLs of several peers separated by commas. Default: INGEST_API, or http://127.0.0.1:9094."
     )
     var api: String?
 
@@ -42,31 +42,47 @@ struct ServiceOptions: ParsableArguments {
     func withClient<Result>(
         _ body: (ServiceClient) async throws -> Result
     ) async throws -> Result {
-        try await ServiceClient.withClient(try configuration(), body)
+        try await ServiceClient.withClient(try configurations(), body)
     }
 
-    private func configuration() throws -> ServiceConfiguration {
-        try configuration(
-            address: api ?? environment("INGEST_API") ?? "http://127.0.0.1:9094",
+    /// Like `withClient`, for a command about one peer. If there was a choice, it names that peer.
+    func withOnePeer<Result>(
+        _ body: (ServiceClient) async throws -> Result
+    ) async throws -> Result {
+        try await withClient { client in
+            guard client.hasSeveralAddresses else { return try await body(client) }
+            await client.stayWithOnePeer()
+            // A token that may not read the name can still have the scope of the command.
+            let name = (try? await client.identity()).map { peerText($0.id, $0.peername) + " at " }
+            Console.notify("using peer \(name ?? "at ")\(client.address)")
+            return try await body(client)
+        }
+    }
+
+    /// One for each address.
+    func configurations() throws -> [ServiceConfiguration] {
+        try configurations(
+            addresses: api ?? environment("INGEST_API") ?? "http://127.0.0.1:9094",
             tokenFile: tokenFile ?? Self.path(inVariable: "INGEST_TOKEN_FILE"), caFile: nil)
     }
 
     /// - Parameter caFile: Overrides `--ca-file`.
-    func configuration(address: String, tokenFile: RawArgument?, caFile: RawArgument?) throws
-        -> ServiceConfiguration
+    func configurations(addresses: String, tokenFile: RawArgument?, caFile: RawArgument?) throws
+        -> [ServiceConfiguration]
     {
-        var configuration = try ServiceConfiguration(address: address)
-        configuration.proxy = try ForwardProxy.selected(
-            for: configuration, environment: environment)
-        if let path = caFile ?? self.caFile ?? Self.path(inVariable: "INGEST_CA_FILE") {
-            configuration.caFile = (path.description, try TypedFile(path).trimmedText())
+        let all = try ServiceConfiguration.all(in: addresses)
+        // Either file can be a pipe, so each is read once.
+        let certificates = try (caFile ?? self.caFile ?? Self.path(inVariable: "INGEST_CA_FILE"))
+            .map { (path: $0.description, text: try TypedFile($0).trimmedText()) }
+        let token = try tokenFile.map { try TypedFile($0).token() }
+        let idleTimeout = try FlagValue.duration(timeout, flag: "--timeout", allowsZero: false)
+        return try all.map { plain in
+            var configuration = plain
+            configuration.proxy = try ForwardProxy.selected(for: plain, environment: environment)
+            (configuration.caFile, configuration.token) = (certificates, token)
+            configuration.idleTimeout = idleTimeout
+            return configuration
         }
-        if let path = tokenFile {
-            configuration.token = try TypedFile(path).token()
-        }
-        configuration.idleTimeout = try FlagValue.duration(
-            timeout, flag: "--timeout", allowsZero: false)
-        return configuration
     }
 
     private static func path(inVariable name: String) -> RawArgument? {

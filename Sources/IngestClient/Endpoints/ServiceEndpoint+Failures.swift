@@ -4,7 +4,7 @@ import NIOCore
 import NIOHTTP1
 import NIOSSL
 
-extension ServiceClient {
+extension ServiceEndpoint {
     func refusal(_ response: HTTPClientResponse) async throws -> ClientError {
         var bytes: [UInt8] = []
         do {

@@ -29,12 +29,28 @@ package struct ServiceConfiguration: Sendable {
         guard !rest.isEmpty, isPlain, !rest.contains("?"), !rest.contains("#") else {
             throw .badAddress(address, reason: "the format is SCHEME://HOST[:PORT][/PREFIX]")
         }
+        guard !rest.prefix(while: { $0 != "/" }).contains(",") else {
+            throw .badAddress(address, reason: "each address of a list needs its own scheme")
+        }
         guard let authority = Authority(rest.prefix { $0 != "/" }) else {
             throw .badAddress(
                 address, reason: "it needs a host, and the port must be a number up to 65535")
         }
         self.authority = authority
         baseURL = "\(scheme)://\(rest)"
+    }
+
+    /// Splits a comma-separated list of addresses. A comma that no scheme follows belongs to a path.
+    package static func all(in list: String) throws(ClientError) -> [ServiceConfiguration] {
+        var addresses: [String] = []
+        for part in list.split(separator: ",", omittingEmptySubsequences: false).map(String.init) {
+            if addresses.isEmpty || part.range(of: "://") != nil {
+                addresses.append(part)
+            } else {
+                addresses[addresses.count - 1] += "," + part
+            }
+        }
+        return try addresses.map(ServiceConfiguration.init)
     }
 }
 

@@ -1,0 +1,150 @@
+import Glibc
+import IngestAPI
+import Multiformats
+import ShardPlanner
+import Synchronization
+
+/// An upload cannot be resumed, but another one can continue with its sealed shards (RFC 0040).
+struct UploadStranded: Error {
+    let upload: String
+    /// Set if the reason is not the loss of its coordinator.
+    var cause: (any Error)?
+}
+
+/// The upload that a new one continues.
+///
+/// `@unchecked Sendable`: one upload owns it, and uses its table one call at a time.
+struct Predecessor: @unchecked Sendable {
+    let upload: String
+    var shardCount = 0
+    /// The blocks in its sealed shards, for a source whose leaves can be omitted.
+    var blocks: BaseBlocks?
+}
+
+/// Decides how long a client waits for a coordinator before it continues through another peer.
+///
+/// Continuing reads the source again, so the client first waits for about as long as that would take.
+struct CoordinatorWait {
+    /// Covers the restart of a daemon.
+    private static let shortestWait = Duration.seconds(5)
+    private static let assumedBytesPerSecond: UInt64 = 200_000_000
+
+    /// `nil` for a source that cannot be read again.
+    private let limit: Duration?
+    private var start: (since: WallTime, seen: ContinuousClock.Instant)?
+
+    /// - Parameter patience: How long the client retries without progress.
+    init(patience: Duration, canContinue: Bool) { limit = canContinue ? patience / 2 : nil }
+
+    /// - Returns: The transient error to wait after.
+    /// - Throws: `UploadStranded` once the wait is over.
+    mutating func check(
+        _ status: UploadStatus, at now: ContinuousClock.Instant = .now,
+        wallSeconds: Int64 = Int64(time(nil))
+    ) throws -> ClientError {
+        guard status.state == .open, let since = status.waiting?.since else {
+            if limit != nil { throw UploadStranded(upload: status.id) }
+            let reason = status.error?.message ?? "it has no coordinator"
+            throw ClientError.refused(
+                ErrorDocument(.uploadGone, "upload \(status.id) was aborted: \(reason)"))
+        }
+        let seen = start.flatMap { $0.since == since ? $0.seen : nil } ?? now
+        start = (since, seen)
+        let waited = max(seen.duration(to: now), .seconds(wallSeconds - since.seconds))
+        let cost = Duration.seconds((status.sealedBytes ?? 0) / Self.assumedBytesPerSecond)
+        if let limit, waited >= min(limit, max(Self.shortestWait, cost)) {
+            throw UploadStranded(upload: status.id)
+        }
+        return .refused(
+            ErrorDocument(.unavailable, "the peer that coordinates upload \(status.id) is down"))
+    }
+}
+
+extension UploadStatus {
+    /// Whether it keeps its shards, although no coordinator works on it.
+    var isStranded: Bool { waiting != nil || continuedBy != nil }
+}
+
+extension UploadContext {
+    /// Finds the upload of an earlier process that used another address of this cluster.
+    package func adoptSavedUpload(_ identity: [String]) async throws {
+        guard isResumable else { return }
+        try await retrying { try await SavedUploads.adopt(identity, client) }
+    }
+
+    /// Returns once the upload has a coordinator, or has ended.
+    ///
+    /// - Throws: `UploadStranded`.
+    func awaitCoordinator(of upload: String) async throws {
+        var (retries, wait) = (
+            retries, CoordinatorWait(patience: retries.patience, canContinue: true)
+        )
+        try await retries.run {
+            if let status = try await client.uploadIfKnown(upload), status.isStranded {
+                throw try wait.check(status)
+            }
+        }
+    }
+
+    func isOpen(_ upload: String) async throws -> Bool {
+        try await retrying { try await client.uploadIfKnown(upload)?.state == .open }
+    }
+
+    /// The open upload that has the shards of this one; `nil` if it has been committed or aborted.
+    ///
+    /// - Parameter listsBlocks: Whether the source can omit stored leaves.
+    func predecessor(_ upload: String, listsBlocks: Bool) async throws -> Predecessor? {
+        try await retrying {
+            var status = try await client.uploadIfKnown(upload)
+            while let next = status?.continuedBy { status = try await client.uploadIfKnown(next) }
+            guard let status, status.state == .open || status.waiting != nil else { return nil }
+            var found = Predecessor(upload: status.id, shardCount: status.shardsSealed)
+            do {
+                if listsBlocks {
+                    found.blocks = try await .sealed(
+                        in: status.id, client, scratch: workshop.scratch)
+                }
+            } catch let error as ClientError where error.hasEndedPredecessor {
+                return nil
+            }
+            let stored = ByteCountText.text(Int(clamping: status.sealedBytes ?? 0))
+            notify("continuing upload \(status.id) through \(client.address); \(stored) are stored")
+            return found
+        }
+    }
+}
+
+extension ClientError {
+    /// Whether an upload could not be continued because it has ended, or has been continued already.
+    var hasEndedPredecessor: Bool {
+        [.uploadComplete, .uploadGone, .uploadNotFound].contains(errorCode)
+    }
+}
+
+extension ServiceClient {
+    /// `nil` if the cluster does not know the upload, or hides it from this token.
+    func uploadIfKnown(_ id: String) async throws -> UploadStatus? {
+        do {
+            return try await upload(id)
+        } catch let error as ClientError where error.errorCode == .uploadNotFound {
+            return nil
+        }
+    }
+}
+
+/// Reports each entry once, although a handover walks the source again.
+final class EntryReport: Sendable {
+    private let counts = Mutex((seen: 0, reported: 0))
+
+    /// Whether the next entry of the current walk is new.
+    func admit() -> Bool {
+        counts.withLock { counts in
+            counts.seen += 1
+            defer { counts.reported = max(counts.reported, counts.seen) }
+            return counts.seen > counts.reported
+        }
+    }
+
+    /// - Parameter isChanged: The source has changed, so all entries are reported again.
+    func beginWalk(isChanged: Bool) { counts.withLock { $0 = (0, isChanged ? 0 : $0.reported) } }
+}
