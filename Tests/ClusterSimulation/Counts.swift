@@ -6,6 +6,7 @@ struct Counts: CustomStringConvertible {
     enum Kind: String, CaseIterable {
         case event, crash, powerCut, lateCommand, cutLink, fullDisk
         case commit, resumedUpload, suspendedUpload, abandonedUpload, refusedUpload
+        case continuedUpload, fencedUpload, expiredUpload, releasedReservations
         case extendedReservation, reallocatedShard, streamedFile, supersededTransfer
         case renewedFile, droppedFile, postponedDrop, damagedReplica, damagedFragment, foundDamage
         case repairedReplica, rebuiltFragment, movedFile, adoptedFile
@@ -52,6 +53,7 @@ extension Counts.Kind {
         case .commitUpload(_, let commit) where commit.composition?.sharesLayers == true:
             self = .stack
         case .commitUpload: self = .commit
+        case .lease(.releaseReservations): self = .releasedReservations
         case .extendReservation: self = .extendedReservation
         case .reallocateShard: self = .reallocatedShard
         case .confirmDropped: self = .droppedFile

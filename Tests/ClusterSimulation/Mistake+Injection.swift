@@ -31,6 +31,9 @@ extension Mistake {
     }
 
     func alter(_ command: Command, in state: PinsetState) -> Command {
+        if self == .abortsWaitingUploads, case .lease(.releaseReservations(let id)) = command {
+            return .abortUpload(id, reason: "the peer that took it is lost")
+        }
         guard self == .removesOtherClaims,
             case .catalog(.removeClaims(let ids, let end, let kept)) = command
         else { return command }
@@ -49,6 +52,11 @@ extension Mistake {
         var actions = actions
         if self == .commitsBeforeRecord, case .writeRootRecord = actions.first {
             actions.swapAt(0, 1)
+        }
+        if self == .skipsFence, case .perform(.lease(.open(let id, let options, _))) = actions.last,
+            !options.sources.isEmpty
+        {
+            actions[actions.count - 1] = .perform(.openUpload(id, options))
         }
         return actions.filter { action in
             switch (self, action) {

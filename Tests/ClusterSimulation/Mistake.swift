@@ -22,6 +22,8 @@ enum Mistake: String, CaseIterable, Sendable {
     case sweepsTooEarly
     case trustsFormerNames
     case leavesOrphans
+    case skipsFence
+    case abortsWaitingUploads
     case skipsReservation
     case writesBeyondReservation
     case acknowledgesBeforeSync
@@ -87,6 +89,9 @@ enum Mistake: String, CaseIterable, Sendable {
             "startup deletes files before it aborts the previous process's uploads"
         case .trustsFormerNames: "startup does not sync the shard directory"
         case .leavesOrphans: "the uploads of a previous process stay open"
+        case .skipsFence: "an upload is continued without fencing off its coordinator"
+        case .abortsWaitingUploads:
+            "the uploads of a lost coordinator are aborted despite their lease"
         case .skipsReservation: "a coordinator does not reserve its second shard"
         case .writesBeyondReservation: "a coordinator does not extend a reservation"
         case .acknowledgesBeforeSync: "an offset is acknowledged before the shard file is synced"

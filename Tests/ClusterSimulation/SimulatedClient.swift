@@ -156,15 +156,19 @@ final class SimulatedClient {
                 try await $0.uploads.add(request)
             }
         }
-        let upload = try await tasks.call(peer, "open", timeout: 5000) {
+        var coordinator = peer
+        var upload = try await tasks.call(peer, "open", timeout: 5000) {
             try await $0.uploads.open(request)
         }
         var (acknowledged, failureCount) = (0, 0)
         while true {
             let offset = acknowledged
             let blocks = Array(request.dataset.blocks.dropFirst(offset).prefix(world.random(1...6)))
+            // An impatient client continues elsewhere while its coordinator is still at work.
+            let isImpatient = world.isFaulty && world.random(0...(blocks.isEmpty ? 3 : 11)) == 0
+            let timeout = isImpatient ? world.random(5...60) : 5000
             let result = try await attempt {
-                try await tasks.call(peer, "patch", timeout: 5000) {
+                try await tasks.call(coordinator, "patch", timeout: timeout) { [upload] in
                     try await $0.uploads.append(blocks, at: offset, to: upload)
                 }
             }
@@ -174,13 +178,38 @@ final class SimulatedClient {
                     world.report("offset \(offset) was acknowledged, and is now \(current)")
                 }
                 acknowledged = current
+                continue
+            case .success(.ended) where world.truth.upload(upload)?.isFenced == true:
+                failureCount += 1
+                guard failureCount < 10 else { return .ended }
             case .success(let status): return status
             case .failure(let failure):
                 failureCount += Self.isRefusal(failure) ? 5 : 1
                 guard failureCount < 10 else { throw failure }
-                try await tasks.sleep(world.random(200...3000), "resume")
+                if !isImpatient { try await tasks.sleep(world.random(200...3000), "resume") }
+            }
+            if isImpatient || world.random(0...3) == 0,
+                let successor = try await handOver(upload, of: request, from: coordinator)
+            {
+                (coordinator, upload, acknowledged) = (successor.peer, successor.upload, 0)
             }
         }
+    }
+
+    /// `nil` if another peer cannot continue the upload now.
+    private func handOver(
+        _ upload: UploadID, of request: SimulatedUploads.Request, from coordinator: SimulatedPeer
+    ) async throws -> (peer: SimulatedPeer, upload: UploadID)? {
+        guard let peer = world.anyPeer(besides: coordinator),
+            peer.state.upload(upload)?.lease != nil
+        else { return nil }
+        let result = try await attempt {
+            try await tasks.call(peer, "continue", timeout: 5000) {
+                try await $0.uploads.open(request, continuing: upload)
+            }
+        }
+        guard case .success(let successor) = result else { return nil }
+        return (peer, successor)
     }
 
     private static func isRefusal(_ failure: Failure) -> Bool {

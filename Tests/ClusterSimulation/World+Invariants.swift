@@ -167,7 +167,7 @@ extension World {
     }
 
     private func unsealedUpload(at place: Place) -> UploadRecord? {
-        guard let upload = truth.upload(place.upload), upload.isOpen,
+        guard let upload = truth.upload(place.upload), upload.isWritable,
             truth.sealedShard(place.upload, number: place.number) == nil
         else { return nil }
         return upload

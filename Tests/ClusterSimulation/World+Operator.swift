@@ -88,8 +88,8 @@ extension World {
             !helper.state.isPromisedToOthers(peer.id)
         {
             for upload in helper.state.allOpenUploads
-            where upload.options.coordinator == peer.id {
-                helper.perform(.abortUpload(upload.id, reason: "its peer was removed")) { _ in }
+            where upload.isWritable && upload.options.coordinator == peer.id {
+                helper.perform(upload.abandonment(reason: "its peer was removed")) { _ in }
             }
             helper.perform(.forgetPeer(peer.id, acceptingLoss: acceptsLoss)) { _ in }
         }

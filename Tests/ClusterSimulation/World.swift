@@ -46,6 +46,7 @@ final class World {
     let content = Content()
     let executor = ManualExecutor()
     /// The layouts of each root, and the log index at which they were last replaced.
+    var handovers = HandoverOracle()
     var layouts: [CID: (uploads: [UploadID], since: LogIndex)] = [:]
     /// Roots of composed commits whose coordinator has not written their record yet.
     var unacknowledgedRoots: Set<CID> = []
@@ -252,6 +253,7 @@ final class World {
                 if acceptsLoss { returned.subtract(lost) }
             }
             checkTruth(after: changes, since: before)
+            checkHandovers(after: command, ended: changes.endedUploads)
             if let seal { checkHasMinimum(seal) }
             if truth.members.count > memberCount { count(.join) }
             if let kind = Counts.Kind(command) { count(kind) }

@@ -25,6 +25,11 @@ struct ClusterSimulationTests {
         #expect(run.counts[.offlineDisk] > 0 && run.counts[.commit] > 0)
     }
 
+    @Test func aMissingFenceIsCaught() {
+        #expect(
+            Run.firstCatch(of: .skipsFence, limit: 10)?.finding.contains("continued it") == true)
+    }
+
     @Test func twoRunsOfOneSeedAreTheSame() {
         let (first, second) = (Run(seed: 7), Run(seed: 7))
         #expect(first.trace == second.trace)

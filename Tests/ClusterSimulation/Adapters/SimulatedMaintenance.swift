@@ -5,12 +5,16 @@ import ShardPlanner
 /// The periodic jobs that only act on a query of the state: housekeeping and index backfill.
 final class SimulatedMaintenance: Adapter {
     unowned let daemon: SimulatedDaemon
+    private var leases = LeaseTracker(gracePeriod: SimulatedDaemon.gracePeriod)
 
     init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
 
     func start() {
         tasks.every(4000, "housekeeping") { [self] in
-            if peer.state.firstPeerUp == peer.id { try await proposePeriodicCommands() }
+            let expiries = leases.expiries(in: peer.state, at: .milliseconds(world.now))
+            guard peer.state.firstPeerUp == peer.id else { return }
+            try await proposePeriodicCommands()
+            for command in expiries { try await daemon.perform(command) }
         }
         tasks.every(8000, "backfill") { [self] in
             if peer.state.firstPeerUp == peer.id, world.mistake != .neverBackfills {

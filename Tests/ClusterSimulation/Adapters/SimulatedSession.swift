@@ -10,6 +10,8 @@ final class SimulatedSession: Adapter {
         var commit: CommitMachine.Plan
         /// The blocks of the base that need not be stored again.
         var reusable = BlockIndex()
+        /// The blocks in the sealed shards of the upload that this one continues.
+        var inherited = BlockIndex()
     }
 
     unowned let daemon: SimulatedDaemon
@@ -25,7 +27,7 @@ final class SimulatedSession: Adapter {
 
     func append(_ new: [Block], isReplay: Bool = false) async throws {
         blocks += new
-        for block in new where plan.reusable[block] == nil {
+        for block in new where plan.reusable[block] == nil && plan.inherited[block] == nil {
             try await writer.append(block, isReplay: isReplay)
         }
     }
@@ -45,15 +47,19 @@ final class SimulatedSession: Adapter {
         try await writer.seal()
         let reused = plan.reusable.filter { blocks.contains($0.key) }
         let isStack = sharesLayers(keptByteCount: reused.keys.byteCount)
-        if !isStack { try await writer.request(.reuse(Set(reused.values).sorted())) }
+        let adopted = plan.inherited.filter { blocks.contains($0.key) && reused[$0.key] == nil }
+        let listed = Set(adopted.values).sorted()
+        let ofBase = isStack ? [] : Set(reused.values).subtracting(listed).sorted()
+        try await writer.request(.reuse(listed + ofBase))
         // Building the index can fail, for example without scratch space.
         if peer.state.clusterVersion >= 2, !writer.machine.shards.isEmpty, !world.mishap(50) {
-            let index = writer.index.merging(isStack ? [:] : reused) { new, _ in new }
+            let index = writer.index.merging(adopted) { new, _ in new }
+                .merging(isStack ? [:] : reused) { new, _ in new }
             try await attempt { try await daemon.publish(index, for: writer.upload) }
         }
         var content = CommitMachine.Content(
             root: Content.cid(.dagPB, blocks.map(\.value)), contentByteCount: blocks.byteCount,
-            storedByteCount: writer.storedByteCount)
+            storedByteCount: writer.storedByteCount + adopted.keys.byteCount)
         content.reusedByteCount = reused.keys.byteCount
         if isStack { content.composition = Composition(sharesLayers: true) }
         try await writer.request(.commit(content))

@@ -34,7 +34,7 @@ final class SimulatedUploads: Adapter {
     init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
 
     func loadJournals() {
-        let open = peer.disk.journals.filter { peer.state.upload($0.key)?.isOpen == true }
+        let open = peer.disk.journals.filter { peer.state.upload($0.key)?.isWritable == true }
         peer.disk.journals = open
         daemon.liveUploads.formUnion(open.keys)
         lastUse = open.mapValues { _ in world.now }
@@ -57,10 +57,15 @@ final class SimulatedUploads: Adapter {
         return .complete(session.writer.upload, root: root)
     }
 
-    /// Opens a resumable upload.
-    func open(_ request: Request) async throws -> UploadID {
-        var plan = try await makePlan(request)
-        plan.commit.isResumable = true
+    /// Opens a resumable upload, which takes over the sealed shards of its predecessor.
+    func open(_ request: Request, continuing predecessor: UploadID? = nil) async throws -> UploadID
+    {
+        var plan = try await makePlan(request, continuing: predecessor)
+        (plan.commit.isResumable, plan.commit.leaseSeconds) = (true, Self.lease / 1000)
+        for case let shard? in predecessor.map(peer.state.writtenShards(of:)) ?? []
+        where peer.state.isReusable(shard: shard, offline: peer.state.downPeers) {
+            for block in try await daemon.reader.blocks(of: shard) { plan.inherited[block] = shard }
+        }
         let (upload, session) = (plan.commit.upload, SimulatedSession(plan, in: daemon))
         try await daemon.disk("create a journal", needsSpace: true)
         peer.disk.journals[upload] = SimulatedDisk.Journal(plan: plan)
@@ -76,7 +81,8 @@ final class SimulatedUploads: Adapter {
         if case .committed(let root, _) = peer.state.upload(upload)?.phase {
             return .complete(upload, root: root)
         }
-        guard peer.state.upload(upload)?.isOpen == true, let journal = peer.disk.journals[upload]
+        guard peer.state.upload(upload)?.isWritable == true,
+            let journal = peer.disk.journals[upload]
         else { return .ended }
         guard busy.insert(upload).inserted else { throw Failure.rejected("the upload is busy") }
         defer { endUse(of: upload) }
@@ -119,7 +125,7 @@ final class SimulatedUploads: Adapter {
 
     /// Removes what an ended or abandoned upload holds here.
     private func sweep(_ upload: UploadID) async throws {
-        let isOpen = peer.state.upload(upload)?.isOpen == true
+        let isOpen = peer.state.upload(upload)?.isWritable == true
         guard !busy.contains(upload),
             !isOpen || world.now - lastUse[upload, default: 0] > Self.lease,
             let journal = peer.disk.journals.removeValue(forKey: upload)
@@ -134,7 +140,9 @@ final class SimulatedUploads: Adapter {
         try await writer.abort()
     }
 
-    private func makePlan(_ request: Request) async throws -> SimulatedSession.Plan {
+    private func makePlan(_ request: Request, continuing predecessor: UploadID? = nil) async throws
+        -> SimulatedSession.Plan
+    {
         let isUpgraded = peer.state.clusterVersion >= 2
         guard isUpgraded || request.redundancy.scheme == nil else {
             throw Failure.refused(.badArgument("erasure coding requires cluster version 2"))
@@ -146,6 +154,7 @@ final class SimulatedUploads: Adapter {
             expireAt: request.lifetime.map { peer.time(in: $0) },
             expectedByteCount: request.declaresLength ? request.dataset.blocks.fileByteCount : nil)
         options.owner = request.owner
+        options.sources = predecessor.map { [$0] } ?? []
         var reusable = BlockIndex()
         if isUpgraded, let root = request.base, let layout = peer.state.root(root)?.upload {
             let shards = peer.state.shardCIDs(ofUpload: layout)

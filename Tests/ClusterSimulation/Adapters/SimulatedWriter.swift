@@ -6,6 +6,8 @@ import ShardStorage
 
 /// Packs blocks into shards and performs the actions of a `CommitMachine`.
 final class SimulatedWriter: Adapter {
+    static let abortReason = "simulated failure"
+
     unowned let daemon: SimulatedDaemon
     private(set) var machine: CommitMachine
     private(set) var storedByteCount = 0
@@ -68,7 +70,7 @@ final class SimulatedWriter: Adapter {
         return try result.get()
     }
 
-    func abort() async throws { try await cleanUp(machine.abort(reason: "simulated failure")) }
+    func abort() async throws { try await cleanUp(machine.abort(reason: Self.abortReason)) }
 
     func cleanUp(_ steps: [CommitMachine.CleanUp]) async throws {
         for step in steps { try await attempt { try await perform(cleanUp: step) } }
