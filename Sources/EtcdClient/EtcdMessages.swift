@@ -224,9 +224,11 @@ struct WatchAnswer: Decodable {
 
     struct Failure: Decodable {
         var grpcCode: Int?
+        /// Replaces `grpcCode` in the gateway of etcd 3.6.
+        var code: Int?
         var message: String?
 
-        var asError: EtcdError { ErrorAnswer(code: grpcCode, message: message).error }
+        var asError: EtcdError { ErrorAnswer(code: grpcCode ?? code, message: message).error }
     }
 
     var result: Result?

@@ -34,7 +34,7 @@ package struct EtcdSettings: Sendable {
         credentials: PeerCredentials
     ) {
         func url(_ address: String) -> String {
-            "https://\(advertisedHost):\(address[address.index(after: address.lastIndex(of: ":")!)...])"
+            "https://\(advertisedHost.asURLHost):\(address[address.index(after: address.lastIndex(of: ":")!)...])"
         }
         self.dataDirectory = dataDirectory
         self.peer = peer
@@ -146,7 +146,7 @@ package struct EtcdSettings: Sendable {
     func beginAnother(from former: EtcdSettings, by program: EtcdProgram) async throws {
         let new = directory + "/data.new"
         try FileSystem.removeTree(new)
-        let output = try FileDescriptor(logPath, for: .append, permissions: 0o600)
+        let output = try output.openForAppending()
         let child = try await program.start(
             [
                 "snapshot", "restore", former.memberDirectory + "/member/snap/db",
@@ -191,12 +191,7 @@ package struct EtcdSettings: Sendable {
                 directory + "/" + name, Array(text.utf8), permissions: 0o600)
         }
         try savePlace(of: process)
-        let former = logPath + ".former"
-        try FileSystem.removeFile(former)
-        if try FileSystem.loadStatus(logPath) != nil {
-            try FileSystem.rename(logPath, to: former)
-        }
-        let output = try FileDescriptor(logPath, for: .append, permissions: 0o600)
+        let output = try output.openNew()
         // A program that reports no version fails or hangs when it is started, which is reported.
         let version = try? await program.version()
         return try await program.start(
@@ -210,7 +205,7 @@ package struct EtcdSettings: Sendable {
         return (isStable ? "--" : "--experimental-") + "peer-skip-client-san-verification"
     }
 
-    private var logPath: String { directory + "/log" }
+    var output: EtcdOutput { EtcdOutput(path: directory + "/log") }
 
     private func arguments(_ beginning: Beginning) -> [String] {
         var arguments = [
@@ -256,15 +251,7 @@ package struct EtcdSettings: Sendable {
     }
 
     /// Why the member ended, or else the last lines of its own log, for messages.
-    var lastWords: String {
-        guard let bytes = try? FileSystem.loadFile(logPath, byteLimit: 64 << 20) else { return "" }
-        let lines = bytes.split(separator: UInt8(ascii: "\n"))
-        // What follows a panic is where in etcd it happened.
-        let panic = lines.last { $0.starts(with: Array("panic: ".utf8)) }
-        return (panic.map { [$0] } ?? lines.suffix(3))
-            .map { String(decoding: $0.prefix(500), as: UTF8.self) }
-            .joined(separator: " | ")
-    }
+    var lastWords: String { output.lastWords }
 }
 
 package enum EtcdProcessError: Error, CustomStringConvertible {
@@ -317,4 +304,9 @@ package enum EtcdProcessError: Error, CustomStringConvertible {
                     """)
         }
     }
+}
+
+extension String {
+    /// A host as it appears before a port: an IPv6 address gets brackets.
+    package var asURLHost: String { contains(":") ? "[\(self)]" : self }
 }

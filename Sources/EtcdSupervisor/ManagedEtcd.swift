@@ -66,10 +66,22 @@ package final class ManagedEtcd: Sendable {
             group.addTask { try await self.followMembers(peers) }
             group.addTask { try await self.keepRoom() }
             group.addTask { try await self.waitForOwnVoter() }
+            group.addTask { try await self.limitOutput() }
             group.addTask {
                 try FileSystem.makeDirectory(self.settings.directory, permissions: 0o700)
                 let path = Ballast.path(in: self.settings.directory)
                 try await Ballast(path: path, log: self.log).keep()
+            }
+        }
+    }
+
+    private func limitOutput() async throws {
+        while true {
+            try await Task.sleep(for: timers.voters)
+            do {
+                try settings.output.trim()
+            } catch {
+                log.warning("cannot shorten etcd's log file", metadata: ["error": "\(error)"])
             }
         }
     }

@@ -11,7 +11,10 @@ final class LibcryptoDigest {
     init?(_ function: HashFunction) {
         guard let name = Self.libcryptoName(function),
             let implementation = EVP_MD_fetch(nil, name, nil)
-        else { return nil }
+        else {
+            ERR_clear_error()
+            return nil
+        }
         guard let context = EVP_MD_CTX_new() else {
             EVP_MD_free(implementation)
             return nil

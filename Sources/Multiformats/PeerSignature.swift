@@ -21,6 +21,8 @@ extension PeerID {
 
     /// Whether this peer signed exactly these bytes, whose protocol has its own prefix.
     package func signed(bytes: [UInt8], signature: [UInt8]) -> Bool {
+        // A failure leaves its reason in the thread's queue, where a later call would find it.
+        defer { ERR_clear_error() }
         // A public key that is not a point of the curve signs nothing.
         guard signature.count == 64,
             let key = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, nil, publicKey, 32)

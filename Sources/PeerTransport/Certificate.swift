@@ -9,6 +9,10 @@ final class Certificate {
         pointer = try Libcrypto.decode(der) { d2i_X509(nil, $0, $1) }
     }
 
+    init(pem: String) throws(LibcryptoError) {
+        pointer = try Libcrypto.decode(pem: pem) { PEM_read_bio_X509($0, nil, nil, nil) }
+    }
+
     /// Starts a certificate with a random serial number. Add its extensions, and then sign it.
     ///
     /// - Parameter validity: In seconds since 1970.
@@ -93,6 +97,52 @@ final class Certificate {
         get throws(LibcryptoError) {
             try Libcrypto.der { i2d_X509_PUBKEY(X509_get_X509_PUBKEY(pointer), $0) }
         }
+    }
+
+    /// The common name of its issuer.
+    var issuerName: String? {
+        let name = X509_get_issuer_name(pointer)
+        let position = X509_NAME_get_index_by_NID(name, NID_commonName, -1)
+        guard position >= 0,
+            let text = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, position))
+        else { return nil }
+        return String(decoding: Libcrypto.bytes(of: text), as: UTF8.self)
+    }
+
+    /// In seconds since 1970.
+    var validity: (start: Int, end: Int) {
+        func seconds(_ time: UnsafePointer<ASN1_TIME>?) -> Int {
+            var parts = tm()
+            return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0
+        }
+        return (seconds(X509_get0_notBefore(pointer)), seconds(X509_get0_notAfter(pointer)))
+    }
+
+    /// Its IP addresses and DNS names.
+    var alternativeNames: [String] {
+        guard let names = OpaquePointer(X509_get_ext_d2i(pointer, NID_subject_alt_name, nil, nil))
+        else { return [] }
+        defer { GENERAL_NAMES_free(names) }
+        return (0..<OPENSSL_sk_num(names)).compactMap { position in
+            let name = OPENSSL_sk_value(names, position).assumingMemoryBound(to: GENERAL_NAME.self)
+            switch name.pointee.type {
+            case GEN_DNS:
+                return String(decoding: Libcrypto.bytes(of: name.pointee.d.dNSName), as: UTF8.self)
+            case GEN_IPADD:
+                let octets = Libcrypto.bytes(of: name.pointee.d.iPAddress)
+                guard [4, 16].contains(octets.count) else { return nil }
+                var text = [CChar](repeating: 0, count: Int(INET6_ADDRSTRLEN))
+                inet_ntop(
+                    octets.count == 4 ? AF_INET : AF_INET6, octets, &text, socklen_t(text.count))
+                return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init), as: UTF8.self)
+            default: return nil
+            }
+        }
+    }
+
+    func isSigned(by issuer: Certificate) -> Bool {
+        defer { ERR_clear_error() }
+        return X509_verify(pointer, X509_get0_pubkey(issuer.pointer)) == 1
     }
 
     /// The DER inside the first extension with this identifier.

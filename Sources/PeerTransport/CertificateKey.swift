@@ -28,6 +28,10 @@ final class CertificateKey {
         }
     }
 
+    init(pem: String) throws(LibcryptoError) {
+        pointer = try Libcrypto.decode(pem: pem) { PEM_read_bio_PrivateKey($0, nil, nil, nil) }
+    }
+
     deinit { EVP_PKEY_free(pointer) }
 
     /// SubjectPublicKeyInfo in DER.

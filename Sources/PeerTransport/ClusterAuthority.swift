@@ -1,19 +1,19 @@
 import Multiformats
 
-import struct Foundation.Date
-
 /// The certificate authority of a cluster, which every peer makes for itself from the secret.
 ///
 /// Signatures and serial numbers differ between peers. Name and key are equal, and a certificate
 /// leads to its authority by these alone, so each peer's authority vouches for all peers.
 struct ClusterAuthority {
+    static let namePrefix = "ingestd cluster "
+
     let certificate: Certificate
     private let key: CertificateKey
 
     init(_ secret: ClusterSecret) throws {
         key = try Self.key(of: secret)
         certificate = try Certificate(
-            commonName: "ingestd cluster \(secret.fingerprint)", key: key,
+            commonName: Self.namePrefix + secret.fingerprint, key: key,
             validity: Self.validFrom...Self.validTo)
         let extensions = [
             ("basicConstraints", "critical,CA:TRUE,pathlen:0"),
@@ -50,34 +50,31 @@ struct ClusterAuthority {
 extension ClusterAuthority {
     /// A certificate for a peer's TLS key.
     ///
-    /// - Parameters:
-    ///   - addresses: DNS names and IP addresses that the certificate holds for, besides the
-    ///     peer's server name.
-    ///   - now: The certificate holds from a day before to ten years after.
+    /// It has the dates of the CA. Every peer can issue another, so a shorter life would protect
+    /// nothing, and would depend on the clock at startup.
+    ///
+    /// - Parameter addresses: DNS names and IP addresses that the certificate holds for, besides the
+    ///   peer's server name.
     func issue(
-        to peer: PeerID, key subjectKey: CertificateKey, proof: PeerProof,
-        addresses: [String], now: Date
+        to peer: PeerID, key subjectKey: CertificateKey, proof: PeerProof, addresses: [String]
     ) throws -> Certificate {
         try issue(
             subject: peer.description, names: [PeerCredentials.serverName(of: peer)] + addresses,
-            key: subjectKey, proof: proof, now: now)
+            key: subjectKey, proof: proof, validity: Self.validFrom...Self.validTo)
     }
 
     /// A server certificate that identifies no peer.
     func issue(
-        toServer hosts: [String], key: CertificateKey, now: Date
+        toServer hosts: [String], key: CertificateKey, validity: ClosedRange<Int>
     ) throws -> Certificate {
-        try issue(subject: "ingestd API", names: hosts, key: key, proof: nil, now: now)
+        try issue(subject: "ingestd API", names: hosts, key: key, proof: nil, validity: validity)
     }
 
     private func issue(
         subject: String, names: [String], key subjectKey: CertificateKey,
-        proof: PeerProof?, now: Date
+        proof: PeerProof?, validity: ClosedRange<Int>
     ) throws -> Certificate {
-        let seconds = Int(now.timeIntervalSince1970)
-        let issued = try Certificate(
-            commonName: subject, key: subjectKey,
-            validity: seconds - Self.day...seconds + Self.tenYears)
+        let issued = try Certificate(commonName: subject, key: subjectKey, validity: validity)
         let extensions = [
             ("basicConstraints", "critical,CA:FALSE"), ("keyUsage", "critical,digitalSignature"),
             ("extendedKeyUsage", proof == nil ? "serverAuth" : "serverAuth,clientAuth"),
@@ -92,8 +89,4 @@ extension ClusterAuthority {
         try issued.sign(as: certificate, with: key)
         return issued
     }
-
-    /// In seconds.
-    private static let day = 86_400
-    private static let tenYears = 3_652 * day
 }

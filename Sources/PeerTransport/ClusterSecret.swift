@@ -4,7 +4,7 @@ import PeerRuntime
 /// The 32 bytes that all peers of a cluster share. Whoever has them can pass as one of its peers.
 ///
 /// Only `text` gives them away; messages and logs name the cluster by its fingerprint.
-package struct ClusterSecret: Sendable, CustomStringConvertible {
+package struct ClusterSecret: Equatable, Sendable, CustomStringConvertible {
     package static let byteCount = 32
 
     private let bytes: [UInt8]
@@ -35,8 +35,8 @@ package struct ClusterSecret: Sendable, CustomStringConvertible {
     /// 64 lower-case hexadecimal digits.
     package var text: String { Self.hexadecimal(bytes) }
 
-    /// Names the cluster in messages and certificates, and tells nothing of the secret: 16
-    /// hexadecimal digits.
+    /// Names the secret in messages and certificates, and tells nothing of it: 16 hexadecimal
+    /// digits. That of a cluster's first secret also names the cluster.
     package var fingerprint: String {
         Self.hexadecimal(derive("ingestd cluster name 1", byteCount: 8))
     }
@@ -61,13 +61,13 @@ package struct ClusterSecret: Sendable, CustomStringConvertible {
 
 // MARK: - The file
 
-extension ClusterSecret {
-    /// Reads a secret's file: 64 hexadecimal digits.
+extension ClusterKeyring {
+    /// Reads a secret's file: 64 hexadecimal digits, and what a rotation has added.
     ///
     /// - Parameter decode: Turns the file into text without surrounding whitespace.
     /// - Throws: `readableByOthers` unless the owner alone can read the file.
     package static func load(from path: String, decode: ([UInt8]) throws -> String)
-        throws(IdentityError) -> ClusterSecret
+        throws(IdentityError) -> ClusterKeyring
     {
         let file = IdentityFile(path: path)
         let contents = try file.load(isSecret: true)
@@ -77,7 +77,7 @@ extension ClusterSecret {
         } catch {
             throw .malformed(path: file.path, finding: "\(error)")
         }
-        guard let secret = ClusterSecret(hexadecimal: digits) else {
+        guard let secret = ClusterKeyring(text: digits) else {
             throw .malformed(path: file.path, finding: "not 64 hexadecimal digits")
         }
         return secret

@@ -42,6 +42,16 @@ enum Libcrypto {
         return try require(object, "decode DER")
     }
 
+    /// Calls a `PEM_read_bio` function. The caller frees the object.
+    static func decode<Object>(pem: String, _ decode: (OpaquePointer) -> Object?)
+        throws(LibcryptoError) -> Object
+    {
+        let input = try require(BIO_new(BIO_s_mem()), "allocate a buffer")
+        defer { BIO_free(input) }
+        try check(BIO_write(input, pem + "\n", Int32(clamping: pem.utf8.count + 1)), "decode PEM")
+        return try require(decode(input), "decode PEM")
+    }
+
     /// Calls a `PEM_write_bio` function. The text has no final line feed.
     static func pem(_ encode: (OpaquePointer) -> Int32) throws(LibcryptoError) -> String {
         let output = try require(BIO_new(BIO_s_mem()), "allocate a buffer")

@@ -301,7 +301,7 @@ package final class PeerClient: PeerNetwork {
         guard let colon = address.lastIndex(of: ":") else { throw PeerError.noAddress(peer) }
         let port = address[address.index(after: colon)...]
         return (
-            line(to: peer, at: address, host: String(address[..<colon])),
+            line(to: peer, at: address, host: address[..<colon].filter { !"[]".contains($0) }),
             "https://\(PeerCredentials.serverName(of: peer)):\(port)"
         )
     }

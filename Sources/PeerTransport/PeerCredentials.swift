@@ -2,8 +2,6 @@ import Multiformats
 import NIOSSL
 import PeerRuntime
 
-import struct Foundation.Date
-
 /// What a peer shows to others of its cluster: a fresh TLS key and a certificate for it.
 ///
 /// The certificate says two things. Its signature, by an authority made from the cluster's secret,
@@ -11,12 +9,13 @@ import struct Foundation.Date
 /// peer the holder is, and the secret is not enough to forge it; `PeerID(provenBy:)` checks that.
 package struct PeerCredentials: Sendable, CustomStringConvertible {
     package let peer: PeerID
+    /// The CA of each trusted secret.
     package let authorityPEM: String
     package let certificatePEM: String
     /// The private key. Nobody else needs it, except an etcd that this process starts.
     package let keyPEM: String
 
-    private let authority: NIOSSLCertificate
+    private let authorities: [NIOSSLCertificate]
     private let certificate: NIOSSLCertificate
     private let key: NIOSSLPrivateKey
 
@@ -25,30 +24,33 @@ package struct PeerCredentials: Sendable, CustomStringConvertible {
     /// - Parameters:
     ///   - addresses: DNS names and IP addresses under which programs that know nothing of peers
     ///     reach this one.
-    ///   - now: The certificate holds from a day before, for clocks that are behind, to ten years
-    ///     after.
+    ///   - other: A secret whose peers are accepted too, during a rotation.
     package init(
-        secret: ClusterSecret, identity: PeerIdentity, addresses: [String] = [], now: Date
+        secret: ClusterSecret, alsoTrusting other: ClusterSecret? = nil, identity: PeerIdentity,
+        addresses: [String] = []
     ) throws {
-        try self.init(secret: secret, peer: identity.peer, addresses: addresses, now: now) {
+        try self.init(
+            secret: secret, alsoTrusting: other, peer: identity.peer, addresses: addresses
+        ) {
             PeerProof(identity, over: $0)
         }
     }
 
     /// - Parameter makeProof: The proof to put into the certificate, given the DER of its key.
     init(
-        secret: ClusterSecret, peer: PeerID, addresses: [String] = [], now: Date,
-        makeProof: (_ keyInfo: [UInt8]) throws -> PeerProof
+        secret: ClusterSecret, alsoTrusting other: ClusterSecret? = nil, peer: PeerID,
+        addresses: [String] = [], makeProof: (_ keyInfo: [UInt8]) throws -> PeerProof
     ) throws {
         let authority = try ClusterAuthority(secret)
         let key = try CertificateKey()
         let certificate = try authority.issue(
-            to: peer, key: key, proof: makeProof(key.keyInfo), addresses: addresses, now: now)
+            to: peer, key: key, proof: makeProof(key.keyInfo), addresses: addresses)
         self.peer = peer
-        authorityPEM = try authority.certificate.pem
+        let authorities = try [authority] + (other.map { [try ClusterAuthority($0)] } ?? [])
+        authorityPEM = try authorities.map { try $0.certificate.pem }.joined(separator: "\n")
         certificatePEM = try certificate.pem
         keyPEM = try key.pem
-        self.authority = try NIOSSLCertificate(bytes: Array(authorityPEM.utf8), format: .pem)
+        self.authorities = try NIOSSLCertificate.fromPEMBytes(Array(authorityPEM.utf8))
         self.certificate = try NIOSSLCertificate(bytes: Array(certificatePEM.utf8), format: .pem)
         self.key = try NIOSSLPrivateKey(bytes: Array(keyPEM.utf8), format: .pem)
     }
@@ -82,7 +84,7 @@ package struct PeerCredentials: Sendable, CustomStringConvertible {
     private func restrict(_ configuration: inout TLSConfiguration) {
         configuration.minimumTLSVersion = .tlsv13
         configuration.maximumTLSVersion = .tlsv13
-        configuration.trustRoots = .certificates([authority])
+        configuration.trustRoots = .certificates(authorities)
     }
 
     /// The DNS name in a peer's certificate, for clients to ask for; no name server knows it.

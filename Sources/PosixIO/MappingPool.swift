@@ -25,6 +25,8 @@ final class Mapping: @unchecked Sendable {
         if mappedByteCount > usedByteCount {
             munmap(memory + usedByteCount, mappedByteCount - usedByteCount)
         }
+        // open(2) forbids direct I/O on private mappings during a fork, which starts etcd.
+        madvise(memory, byteCount, MADV_DONTFORK)
         // Huge pages are cheaper to fault in, to look up and to pin for direct I/O. This is a hint.
         if byteCount >= Self.hugePageByteCount { madvise(memory, byteCount, MADV_HUGEPAGE) }
         base = memory

@@ -28,6 +28,11 @@ package struct StateFiles: Sendable {
         try FileSystem.synchronizeDirectory(other.directory)
     }
 
+    /// `nil` without a state. The daemon may be running.
+    package func loadClusterVersion() throws -> Int? {
+        try FileSystem.loadStatus(path) == nil ? nil : StateStore.clusterVersion(at: path)
+    }
+
     /// Whether there is a state that is neither corrupt nor the empty one that a refused start leaves.
     ///
     /// - Returns: Its position.

@@ -96,6 +96,15 @@ package final class StateStore: Sendable {
         }
     }
 
+    /// The active cluster version of a state, also while another process writes to it.
+    package static func clusterVersion(at path: String) throws(StateStoreError) -> Int? {
+        var reading = Configuration()
+        reading.readonly = true
+        return try naming(path) { [reading] in
+            try DatabaseQueue(path: path, configuration: reading).read { try meta($0, .format) }
+        }.map(Int.init)
+    }
+
     /// Durably moves the write-ahead log into the file, which is then complete without its side files.
     package func checkpoint() throws(StateStoreError) {
         try Self.naming(path) {

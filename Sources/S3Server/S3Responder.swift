@@ -77,24 +77,29 @@ package struct S3Responder: HTTPResponder {
         guard services.requiresTokens else { return (nil, nil) }
         if let form {
             if let signature = try FormSignature(of: form) {
-                let (digest, secret) = try await credentials(of: signature.accessKey)
-                try signature.verify(secret: secret)
-                return (digest, nil)
+                return try await verify(signature.accessKey) {
+                    try signature.verify(secret: $0)
+                    return nil
+                }
             }
         } else if let link = try Version2Link(request) {
-            let (digest, secret) = try await credentials(of: link.accessKey)
-            try link.verify(secret: secret, now: .now)
-            return (digest, nil)
+            return try await verify(link.accessKey) {
+                try link.verify(secret: $0, now: .now)
+                return nil
+            }
         } else if let signature = try RequestSignature(of: request.head) {
-            let (digest, secret) = try await credentials(of: signature.accessKey)
-            return (digest, try signature.verify(request.head, secret: secret, now: .now))
+            return try await verify(signature.accessKey) {
+                try signature.verify(request.head, secret: $0, now: .now)
+            }
         }
         throw S3Error(
             .accessDenied, "the request is not signed; `ingest-cli s3 credentials` prints your keys"
         )
     }
 
-    private func credentials(of accessKey: String) async throws -> (digest: [UInt8], secret: String)
+    /// - Parameter check: Verifies the signature with one of the access key's secrets.
+    private func verify(_ accessKey: String, _ check: (String) throws -> SignatureChain?)
+        async throws -> ([UInt8]?, SignatureChain?)
     {
         guard let id = KeyPair.tokenID(ofAccessKey: accessKey),
             let digest = try await services.digest(ofToken: id)
@@ -104,7 +109,13 @@ package struct S3Responder: HTTPResponder {
                 "the access key is unknown or revoked; `ingest-cli s3 credentials` prints your keys"
             )
         }
-        return (digest, settings.keys(tokenID: id, digest: digest).secret)
+        let secrets = settings.keys(tokenID: id, digest: digest).map(\.secret)
+        do {
+            return (digest, try check(secrets[0]))
+        } catch let error as S3Error where error.code == .signatureDoesNotMatch && secrets.count > 1
+        {
+            return (digest, try check(secrets[1]))
+        }
     }
 
     /// A writer may list its owner's buckets, as sync tools must, but not download from them.

@@ -6,15 +6,16 @@ import Synchronization
 /// How clients reach the listener, and how their keys are derived.
 package final class S3Settings: Sendable {
     let domains: [String]
-    private let clusterKey: [UInt8]
+    /// The one in use comes first. During a rotation, the keys of a second one are valid too.
+    private let clusterKeys: [[UInt8]]
     private let url: String?
     private let usesTLS: Bool
     /// Known once the listener is bound, which is before the API accepts requests.
     private let port = Atomic(0)
 
     /// - Parameter url: The endpoint, if it is not the API's host with the listener's port.
-    package init(clusterKey: [UInt8], domains: [String], url: String?, usesTLS: Bool) {
-        self.clusterKey = clusterKey
+    package init(clusterKeys: [[UInt8]], domains: [String], url: String?, usesTLS: Bool) {
+        self.clusterKeys = clusterKeys
         self.domains = domains
         self.url = url
         self.usesTLS = usesTLS
@@ -27,7 +28,7 @@ package final class S3Settings: Sendable {
     ///   - authority: The host and port at which the client reached the API.
     package func credentials(for token: TokenRecord?, authority: String) -> S3CredentialsDocument {
         let keys =
-            token.map { self.keys(tokenID: $0.id, digest: $0.digest) }
+            token.map { self.keys(tokenID: $0.id, digest: $0.digest)[0] }
             ?? KeyPair(accessKey: "anonymous", secret: "anonymous")
         let host =
             authority.hasPrefix("[")
@@ -41,8 +42,8 @@ package final class S3Settings: Sendable {
             accessKey: keys.accessKey, secretKey: keys.secret)
     }
 
-    func keys(tokenID: String, digest: [UInt8]) -> KeyPair {
-        KeyPair(tokenID: tokenID, tokenDigest: digest, clusterKey: clusterKey)
+    func keys(tokenID: String, digest: [UInt8]) -> [KeyPair] {
+        clusterKeys.map { KeyPair(tokenID: tokenID, tokenDigest: digest, clusterKey: $0) }
     }
 
     /// The scheme, host and port at which a client has reached the listener.

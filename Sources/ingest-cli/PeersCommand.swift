@@ -58,6 +58,9 @@ struct PeersCommand: AsyncParsableCommand {
             try await member.perform("removed") {
                 try await $0.removePeer($1, acceptingLoss: acceptLoss)
             }
+            Console.notify(
+                "that server still has its data and the cluster secret; erase its disks, or rotate "
+                    + "the secret with ingestd secret if you no longer control it")
         }
     }
 

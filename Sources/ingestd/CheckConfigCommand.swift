@@ -1,7 +1,10 @@
 import ArgumentParser
 import Foundation
+import IngestAPI
 import PeerRuntime
+import Pinset
 import PosixIO
+import Recovery
 
 struct CheckConfigCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -32,8 +35,24 @@ struct CheckConfigCommand: AsyncParsableCommand {
             let shown = mayHaveSecret ? EtcdAccess.redacted(text) : text
             print("\(setting.name): \(shown)")
         }
-        printErrors(configuration.warnings.map { "warning: \($0)" })
+        printErrors(try warnings(about: configuration).map { "warning: \($0)" })
         try checkDisks(configuration)
+    }
+
+    /// Those that a start would log.
+    private func warnings(about configuration: DaemonConfiguration) throws -> [String] {
+        var warnings = configuration.warnings + configuration.certificateWarnings(at: .now)
+        warnings += (configuration.tokens?.file.currentWarnings ?? []).map {
+            "\(Setting.tokenFile.name): \($0)"
+        }
+        if configuration.maxVersion < ClusterVersion.newest,
+            let active = try StateFiles(in: configuration.dataDirectory).loadClusterVersion(),
+            active > configuration.maxVersion
+        {
+            warnings.append(
+                "cluster.max-version has no effect: version \(active) is already active")
+        }
+        return warnings
     }
 
     private func checkDisks(_ configuration: DaemonConfiguration) throws {

@@ -34,8 +34,8 @@ struct ClusterConnection: Sendable {
         defaults = (configuration.copyCount, configuration.erasure)
         let host = settings.advertisedHost(machineName: configuration.machineName)
         credentials = try PeerCredentials(
-            secret: settings.secret, identity: identity,
-            addresses: [host, "127.0.0.1", "localhost"], now: Date())
+            secret: settings.secret.current, alsoTrusting: settings.secret.other?.secret,
+            identity: identity, addresses: [host, "127.0.0.1", "::1", "localhost"])
         peers = PeerClient(credentials: credentials, workers: workers, timers: configuration.timers)
         let file: ClusterFile
         switch settings.etcd {

@@ -40,6 +40,7 @@ struct Daemon: Sendable {
     /// Started once the peer is ready.
     private let workers: [any BackgroundWorker]
     private let maintain: DiskMaintenance
+    private let keeper: KeyKeeper
 
     /// - Parameter replacesStorage: What this peer had is lost; it goes on with an empty disk.
     init(
@@ -53,6 +54,8 @@ struct Daemon: Sendable {
         }
         lock = try DirectoryLock(directory)
         try AdoptionFiles(in: directory).checkIsRecovered()
+        keeper = KeyKeeper(configuration)
+        try await keeper.prepare(log)
         let budget = configuration.memory
         let disk = try WorkerPool(name: "disk", threadCount: max(8, budget.processorCount))
         let scratchDirectory = directory + "/scratch"
@@ -104,7 +107,9 @@ struct Daemon: Sendable {
                 gracePeriod: configuration.gracePeriod,
                 maxVersion: configuration.maxVersion,
                 removedDataFactor: configuration.removedDataFactor, timers: configuration.timers,
-                disks: DiskSettings(configuration, peer: identity.peer, segments: segments)),
+                disks: try DiskSettings(
+                    configuration, peer: identity.peer, segments: segments,
+                    keys: { [keeper] in keeper.status })),
             driver: driver,
             history: LogArchive(
                 id: identity.peer, driver: driver,
@@ -215,6 +220,7 @@ struct Daemon: Sendable {
             ] {
                 group.addTask { try await certificate.watch(log) }
             }
+            group.addTask { try await keeper.run(log) }
             if let tracer { group.addTask { await tracer.exporter.run() } }
         }
     }

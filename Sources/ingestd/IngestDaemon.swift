@@ -18,7 +18,7 @@ struct IngestDaemon: AsyncParsableCommand {
         version: Version.text,
         subcommands: [
             InitCommand.self, RunCommand.self, DisksCommand.self, SecretCommand.self,
-            StateCommand.self,
+            TLSCommand.self, StateCommand.self,
             BackupCommand.self, RestoreCommand.self, RecoverCommand.self, RebuildCommand.self,
             ReassembleCommand.self, CheckConfigCommand.self,
         ],
@@ -27,6 +27,7 @@ struct IngestDaemon: AsyncParsableCommand {
     static func main() async {
         do {
             var command = try parseAsRoot()
+            try MissingAlgorithms.check()
             if var asynchronous = command as? any AsyncParsableCommand {
                 try await asynchronous.run()
             } else {
@@ -51,17 +52,6 @@ struct IngestDaemon: AsyncParsableCommand {
                 as: "See `ingestd run --help`. They override the settings.")
         }
         return help.description
-    }
-}
-
-struct SecretCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "secret",
-        abstract: "Print a new cluster secret.",
-        discussion: "Example:\n  (umask 077; ingestd secret > cluster.secret)")
-
-    func run() {
-        print(ClusterSecret.random().text)
     }
 }
 
@@ -105,6 +95,7 @@ struct RunCommand: AsyncParsableCommand {
                 InitEnvironment(ProcessInfo.processInfo.environment), settings: settings,
                 values: values)
         }
+        try IssuedCertificate.completeReplacement(in: directory)
         let configuration =
             if let piped { try settings.configuration(piped) } else { try await settings.load() }
         MemoryBudget.current = configuration.memory

@@ -13,7 +13,7 @@ extension InitCommand {
         async throws
     {
         var command = try parse(["--data", settings.data.directory])
-        command.tls = environment.tlsAddress
+        command.tls = environment.tlsAddress.map { [$0] } ?? []
         command.disks = try DiskList(values, dataDirectory: settings.data.directory).paths
         command.areDisksConfigured = true
         var membership: Membership?
@@ -31,19 +31,19 @@ extension InitCommand {
     }
 
     private static func findCluster(
-        own: String, peers: [String], secret: ClusterSecret, log: Logger
+        own: String, peers: [String], secret: ClusterKeyring, log: Logger
     ) async throws -> Membership {
         let workers = try WorkerPool(name: "join", threadCount: 1)
         defer { workers.shutDown() }
         let client = PeerClient(
-            credentials: try PeerCredentials(secret: secret, identity: PeerIdentity(), now: Date()),
+            credentials: try secret.makeVisitorCredentials(),
             workers: workers)
         return try await Backoff(first: .milliseconds(250), limit: .seconds(5)).poll {
             var members: [String: ClusterInfo] = [:]
             for address in peers where address != own {
                 do {
                     let info = try await client.clusterInfo(at: address)
-                    try info.check(cluster: secret.fingerprint, now: .wallClock())
+                    try info.check(cluster: secret.named(by: info).fingerprint, now: .wallClock())
                     members[address] = info
                 } catch {
                     log.notice("peer is not available", metadata: ["error": "\(error)"])
@@ -55,7 +55,8 @@ extension InitCommand {
             case .create: return (secret, ClusterFile(), [:])
             case .join(let address):
                 return (
-                    secret, ClusterFile(joins: address), members[address]?.inheritedSettings ?? [:]
+                    members[address].map(secret.named) ?? secret, ClusterFile(joins: address),
+                    members[address]?.inheritedSettings ?? [:]
                 )
             case .wait(let missing):
                 log.notice(

@@ -70,8 +70,9 @@ struct InitCommand: AsyncParsableCommand {
     @Option(
         help: ArgumentHelp(
             "Serve the API over TLS at HOST[:PORT]: create a certificate and an admin token, and "
-                + "print the client settings.", valueName: "host"))
-    var tls: String?
+                + "print the client settings. Repeat it for further names, such as a load balancer's.",
+            valueName: "host"))
+    var tls: [String] = []
 
     /// With `ingestd --init`, `disks` comes from `storage.disks`, so it is not written to the file.
     var areDisksConfigured = false
@@ -122,7 +123,7 @@ struct InitCommand: AsyncParsableCommand {
         }
     }
 
-    typealias Membership = (secret: ClusterSecret, file: ClusterFile, defaults: [String: String])
+    typealias Membership = (secret: ClusterKeyring, file: ClusterFile, defaults: [String: String])
 
     func run() async throws {
         try await create(cluster || join != nil ? try await readMembership() : nil)
@@ -132,7 +133,8 @@ struct InitCommand: AsyncParsableCommand {
         _ membership: Membership?, adminToken: String? = nil, replacingCredentials: Bool = false
     ) async throws {
         let directory = data.directory
-        let credentials = try tls.map { try APICredentials(address: $0, directory: directory) }
+        let credentials =
+            try tls.isEmpty ? nil : APICredentials(addresses: tls, directory: directory)
         try data.checkIsNoDisk()
         guard try FileSystem.loadStatus(directory + "/" + PeerIdentity.fileName) == nil else {
             throw ValidationError(
@@ -170,12 +172,12 @@ struct InitCommand: AsyncParsableCommand {
             defaults[Setting.failureDomain.name] = FailureDomain.disk.rawValue
         }
         try await saveConfiguration(credentials, disks: paths, inherited: defaults)
-        try credentials?.save(secret: membership?.secret ?? .random(), adminToken: adminToken)
+        try credentials?.save(keyring: membership?.secret, adminToken: adminToken)
         try makeStorageID(in: directory)
         if let membership {
             let path = ClusterConfiguration.secretFile(in: directory)
             try FileSystem.saveFile(
-                path, Array((membership.secret.text + "\n").utf8), permissions: 0o600)
+                path, Array(membership.secret.text.utf8), permissions: 0o600)
             try membership.file.save(to: directory)
             print("cluster \(membership.secret.fingerprint), secret in \(path)")
             if secretFile == nil {
@@ -268,16 +270,18 @@ extension InitCommand {
 
     /// The secret, and what is known of the cluster; asks the member to join through.
     private func readMembership() async throws -> Membership {
-        let secret = try secretFile.map { try ClusterSecret.load(from: $0) } ?? .random()
+        var secret =
+            try secretFile.map { try ClusterKeyring.load(from: $0) } ?? ClusterKeyring(.random())
+        if adopt, join == nil { secret = try secret.named(byDisks: disks) }
         var file = ClusterFile(joins: join)
         var defaults: [String: String] = [:]
         if let join {
-            let credentials = try PeerCredentials(
-                secret: secret, identity: PeerIdentity(), now: Date())
+            let credentials = try secret.makeVisitorCredentials()
             let workers = try WorkerPool(name: "join", threadCount: 1)
             defer { workers.shutDown() }
             let info = try await PeerClient(credentials: credentials, workers: workers)
                 .clusterInfo(at: join)
+            secret = secret.named(by: info)
             try info.check(cluster: secret.fingerprint, now: .wallClock())
             try await EtcdCompatibility.checkJoin(
                 endpoints: info.endpoints, credentials: credentials,

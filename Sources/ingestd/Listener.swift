@@ -1,3 +1,4 @@
+import EtcdSupervisor
 import Hummingbird
 import HummingbirdCore
 import IngestAPI
@@ -27,6 +28,7 @@ struct Listener: Sendable {
                 availableConnectionsDelegate: .maximum(
                     ConnectionTable.acceptLimit, logger: Self.silent)),
             onServerRunning: { whenBound($0.localAddress) }, logger: Self.silent)
-        return ListeningService(server: application, address: "\(host):\(port)", setting: setting)
+        return ListeningService(
+            server: application, address: "\(host.asURLHost):\(port)", setting: setting)
     }
 }

@@ -21,7 +21,7 @@ struct MergedDaemon {
         let state = try? StateFiles(in: path).load(through: StateFiles(in: path))
         let secret = ClusterConfiguration.secretFile(in: path)
         if try FileSystem.loadStatus(secret) != nil {
-            guard try ClusterSecret.load(from: secret).fingerprint == owner.cluster else {
+            guard try ClusterKeyring.load(from: secret).fingerprint == owner.cluster else {
                 throw DiskError.notInCluster(path)
             }
         } else if state?.member(owner.peer) == nil {

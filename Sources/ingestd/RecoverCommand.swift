@@ -188,7 +188,7 @@ struct RecoverCommand: AsyncParsableCommand {
     private func check(_ backup: String, belongsTo cluster: ClusterConfiguration?) throws {
         guard let cluster, case let path = ClusterConfiguration.secretFile(in: backup),
             try FileSystem.loadStatus(path) != nil,
-            try ClusterSecret.load(from: path).fingerprint != cluster.secret.fingerprint
+            try ClusterKeyring.load(from: path).fingerprint != cluster.secret.fingerprint
         else { return }
         throw RecoveryError.otherCluster(backup)
     }

@@ -50,7 +50,7 @@ struct RegularBackups: BackgroundWorker {
         }
     }
 
-    /// Changes whenever a token is added, rotated or revoked.
+    /// Changes whenever a token is added, rotated or revoked, and with each step of a secret's rotation.
     private func fingerprint() async throws -> [UInt8] {
         let listed = try await driver.read { state in
             state.allTokens.map { "\($0.id) \($0.end?.millisecondsSinceEpoch ?? 0)" }.sorted()
@@ -58,7 +58,8 @@ struct RegularBackups: BackgroundWorker {
         }
         // Health reports a token file that cannot be read.
         let file = try await workers.run {
-            tokenFile.flatMap { try? FileSystem.loadFile($0) } ?? []
+            [tokenFile, ClusterConfiguration.secretFile(in: dataDirectory)]
+                .flatMap { $0.flatMap { try? FileSystem.loadFile($0) } ?? [] }
         }
         return try (Array(listed.utf8) + file).withUnsafeBytes {
             try BlockHasher(.sha2_256).digest($0)

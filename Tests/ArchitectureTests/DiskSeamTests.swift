@@ -51,7 +51,7 @@ struct DiskSeamTests {
             "IngestServer/Content/KuboContentRoutes.swift: try await listing.write(to: $0, opening: open)",
             "ingestd/Configuration/DiskList.swift: let start = path.hasPrefix(\"/\") ? \"\" : FileManager.default.currentDirectoryPath + \"/\"",
             "UploadService/Base/ReusableKeys.swift: key.write(to: space)",
-            "UploadService/Handover/UploadMaker+Handover.swift: section.key.write(to: space)",
+            "UploadService/UploadMaker+Handover.swift: section.key.write(to: space)",
         ],
         "a pipe or the terminal": [
             "ingest-cli/Support/Console.swift: let count = Glibc.write(number, bytes.baseAddress! + done, bytes.count - done)",
@@ -79,7 +79,8 @@ struct DiskSeamTests {
             "ReplicatedLog/StateStore+Syncing.swift: try pool.writeWithoutTransaction { try $0.execute(sql: \"PRAGMA synchronous = NORMAL\") }",
         ],
         "only reads another state file": [
-            "ReplicatedLog/StateStore+AuditRecovery.swift: try DatabaseQueue(path: path, configuration: reading).read { db in"
+            "ReplicatedLog/StateStore+AuditRecovery.swift: try DatabaseQueue(path: path, configuration: reading).read { db in",
+            "ReplicatedLog/StateStore.swift: try DatabaseQueue(path: path, configuration: reading).read { try meta($0, .format) }",
         ],
         "a copy for a backup, which a process of its own makes": [
             "ReplicatedLog/StateStore.swift: let target = try DatabaseQueue(path: copy)",

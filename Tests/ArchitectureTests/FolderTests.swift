@@ -2,7 +2,8 @@ import Foundation
 import Testing
 
 struct FolderTests {
-    @Test(arguments: ["Scripts", "Sources", "Tests", "benchmarks", "docs", "packaging", "rfcs"])
+    /// The RFCs are one numbered series with an index, so their folder has no limit.
+    @Test(arguments: ["Scripts", "Sources", "Tests", "benchmarks", "docs", "packaging"])
     func noFolderHasMoreThanFortyFiles(top: String) throws {
         var folders = [Sources.repository.appendingPathComponent(top)]
         while let folder = folders.popLast() {

@@ -20,7 +20,7 @@ import Testing
         let secret = ClusterSecret.random()
         func credentials(_ address: String, secret: ClusterSecret) throws -> PeerCredentials {
             try PeerCredentials(
-                secret: secret, identity: PeerIdentity(), addresses: [address], now: Date())
+                secret: secret, identity: PeerIdentity(), addresses: [address])
         }
         let own = try credentials("127.0.0.1", secret: secret)
         let settings = try EtcdSettings(

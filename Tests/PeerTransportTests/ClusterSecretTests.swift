@@ -81,9 +81,9 @@ import Testing
     }
 
     private func load(from path: String) throws -> ClusterSecret {
-        try ClusterSecret.load(from: path) {
+        try ClusterKeyring.load(from: path) {
             String(decoding: $0, as: UTF8.self).trimmingCharacters(in: .whitespacesAndNewlines)
-        }
+        }.current
     }
 
     /// A file of the temporary directory, gone when the test ends.

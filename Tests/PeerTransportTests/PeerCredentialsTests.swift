@@ -10,7 +10,7 @@ import Testing
     private let secret = ClusterSecret.random()
 
     private func credentials(of identity: PeerIdentity = PeerIdentity()) throws -> PeerCredentials {
-        try PeerCredentials(secret: secret, identity: identity, now: Date())
+        try PeerCredentials(secret: secret, identity: identity)
     }
 
     @Test func equalSecretsGiveEqualAuthorityKeysAndOtherSecretsOthers() throws {
@@ -45,7 +45,7 @@ import Testing
             -----END CERTIFICATE-----
             """
         let secret = try #require(ClusterSecret(bytes: [UInt8](repeating: 0, count: 31) + [7]))
-        let current = try APICertificate(secret: secret, hosts: ["one"], now: Date()).authorityPEM
+        let current = try APIAuthority(secret).pem
         let fields = try [released, current].map { pem in
             let certificate = try Certificate(der: der(pem))
             let keyIdentifier = try #require(certificate.extensionValue(oid: "2.5.29.14"))
@@ -106,7 +106,7 @@ import Testing
 
     @Test func aProofOverAnotherKeyIsRefused() throws {
         let victim = PeerIdentity()
-        let thief = try PeerCredentials(secret: secret, peer: victim.peer, now: Date()) { keyInfo in
+        let thief = try PeerCredentials(secret: secret, peer: victim.peer) { keyInfo in
             PeerProof(victim, over: keyInfo.reversed())
         }
         #expect(throws: PeerCertificateError.wrongSignature(of: victim.peer)) {
@@ -117,7 +117,7 @@ import Testing
     @Test func aCertificateNamesThePeerOfItsProofWhateverElseItSays() throws {
         let thief = PeerIdentity()
         let credentials = try PeerCredentials(
-            secret: secret, peer: PeerIdentity().peer, now: Date()
+            secret: secret, peer: PeerIdentity().peer
         ) { keyInfo in
             PeerProof(thief, over: keyInfo)
         }

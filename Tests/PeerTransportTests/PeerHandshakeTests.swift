@@ -12,14 +12,14 @@ import Testing
     private let secret = ClusterSecret.random()
 
     private func credentials(
-        addresses: [String] = [], madeAt time: Date = Date()
+        addresses: [String] = []
     ) throws -> PeerCredentials {
         try PeerCredentials(
-            secret: secret, identity: PeerIdentity(), addresses: addresses, now: time)
+            secret: secret, identity: PeerIdentity(), addresses: addresses)
     }
 
     private func stranger() throws -> PeerCredentials {
-        try PeerCredentials(secret: .random(), identity: PeerIdentity(), now: Date())
+        try PeerCredentials(secret: .random(), identity: PeerIdentity())
     }
 
     @Test func peersOfOneClusterProveThemselvesToEachOther() async throws {
@@ -90,18 +90,21 @@ import Testing
         #expect(throws: NIOSSLError.self) { try meeting.client.get() }
     }
 
-    @Test func aCertificateHoldsForTenYearsAndForClocksBehind() async throws {
-        let server = try credentials()
-        let hour = 3_600.0
-        for age in [-23 * hour, 9 * 365 * 24 * hour] {
-            let client = try credentials(madeAt: Date(timeIntervalSinceNow: -age))
-            let meeting = try await Meeting(server, client.clientConfiguration)
-            #expect(try meeting.server.get() == client.peer)
+    @Test func aCertificateIsValidWhateverTheClockSaidAtStartup() throws {
+        let validity = try APICertificate(pem: credentials().certificatePEM).validity
+        #expect(validity == (946_684_800, 253_402_300_799))
+    }
+
+    @Test func peersOneStepApartInARotationConnect() async throws {
+        let new = ClusterSecret.random()
+        let steps = [(secret, nil), (secret, new), (new, secret), (new, nil)]
+        let peers = try steps.map {
+            try PeerCredentials(secret: $0, alsoTrusting: $1, identity: PeerIdentity())
         }
-        for age in [-25 * hour, 11 * 365 * 24 * hour] {
-            let client = try credentials(madeAt: Date(timeIntervalSinceNow: -age))
-            let meeting = try await Meeting(server, client.clientConfiguration)
-            #expect(throws: NIOSSLError.self) { try meeting.server.get() }
+        for (server, client) in peers.indices.flatMap({ s in peers.indices.map { (s, $0) } }) {
+            let meeting = try await Meeting(peers[server], peers[client].clientConfiguration)
+            let isConnected = (try? meeting.server.get()) == peers[client].peer
+            #expect(isConnected == (abs(server - client) <= 1), "steps \(server) and \(client)")
         }
     }
 }

@@ -18,6 +18,7 @@ enum DiskRules {
         var disk: PeerID?
         /// The file system of an open disk.
         var device: UInt64?
+        var encryption = DiskEncryption.unknown
     }
 
     /// Files with device errors within a minute. Fewer can be bad sectors, which scrub handles.

@@ -104,7 +104,12 @@ final class DiskSet: Sendable {
     var status: DiskStatus {
         var status = daemon.reconciler.diskStatus
         status.defaultRedundancy = environment.settings.defaultRedundancy
+        status.keys = environment.settings.keys()
         let reports = listed.map(\.report)
+        status.encryption = reports.filter { $0.device != nil }
+            .reduce(into: ["": environment.settings.directoryEncryption]) {
+                $0[$1.path] = $1.encryption
+            }
         guard !reports.isEmpty else { return status }
         status.unknownShardCount += online.reduce(0) {
             $0 + $1.reconciler.fileCheck.unknownShardCount

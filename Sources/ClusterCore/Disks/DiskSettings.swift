@@ -1,3 +1,5 @@
+import PeerRuntime
+import PosixIO
 import ShardPlanner
 import ShardStorage
 
@@ -18,6 +20,8 @@ package struct DiskSettings: Sendable {
     package var server: ServerSettings?
     /// For `DiskStatus`.
     package var defaultRedundancy: String?
+    package var directoryEncryption = DiskEncryption.unknown
+    package var keys: @Sendable () -> KeyStatus? = { nil }
     /// Shared by all disks.
     package var segments = SegmentPool(spareCount: 0)
 

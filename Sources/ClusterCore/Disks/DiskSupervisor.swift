@@ -214,7 +214,11 @@ final class DiskSupervisor: Sendable {
             ) { [interruption = session.interruption] in interruption.resolve(.success($0)) }
             return (disk, try FileSystem.loadStatus(path)?.device)
         }
-        try update(session) { ($0.disk, $0.report.device, $0.openedAt) = (disk, device, .now) }
+        let encryption = device.map { DiskEncryption(device: $0) } ?? .unknown
+        try update(session) {
+            ($0.disk, $0.report.device, $0.openedAt) = (disk, device, .now)
+            $0.report.encryption = encryption
+        }
         return disk
     }
 

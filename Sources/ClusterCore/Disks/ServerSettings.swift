@@ -9,6 +9,8 @@ package struct ServerSettings: Codable, Equatable, Sendable {
     package let inherited: [String: String]
     /// The names of the others that differ from their defaults. Their values may be secret.
     package let changed: [String]
+    /// The fingerprints of the secrets that it trusts, once its cluster has rotated.
+    package var secrets: [String]?
 
     package init(inherited: [String: String], changed: [String]) {
         (self.inherited, self.changed) = (inherited, changed)

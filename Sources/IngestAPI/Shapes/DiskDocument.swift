@@ -32,9 +32,11 @@ package struct DiskDocument: Equatable, Sendable, Codable {
     package var isSpare: Bool?
     /// Its files that repair or a drain still has to write elsewhere; absent if there are none.
     package var repairFiles: Int?
+    /// `yes` if it is above dm-crypt, `no` or `unknown`. Releases up to 0.5.0 do not report it.
+    package var encrypted: String?
 
     private enum CodingKeys: String, CodingKey {
-        case id, peer, peername, path, zone, host, state, fault, files
+        case id, peer, peername, path, zone, host, state, fault, files, encrypted
         case capacityBytes = "capacity_bytes"
         case usedBytes = "used_bytes"
         case reservedBytes = "reserved_bytes"

@@ -109,8 +109,11 @@ extension ServiceEndpoint {
         case let error as HTTPParserError where error != .invalidEOFState:
             return ClientError.notUnderstood(address: address, what: "invalid HTTP (\(error))")
         case let error as NIOSSLExtraError where error == .failedToValidateHostname:
-            return ClientError.insecure(
-                address: address, reason: "the server certificate does not match the host name")
+            return ClientError.badServerCertificate(
+                address: address, reason: "does not match the host name",
+                remedy:
+                    "use a name that it lists, or add this one on the server with ingestd tls renew"
+            )
         case let error as NIOSSLError:
             return ClientError.insecure(address: address, reason: Self.shortReason(error))
         default:

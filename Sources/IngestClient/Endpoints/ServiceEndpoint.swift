@@ -84,7 +84,7 @@ final class ServiceEndpoint: Sendable {
             if !hasResponded.load(ordering: .relaxed), await isPlainRequestToTLSPort(error) {
                 throw ClientError.requiresTLS(address: address)
             }
-            throw translated(error)
+            throw await explaining(translated(error))
         }
     }
 

@@ -33,6 +33,8 @@ struct HealthIssue {
         case noCapacity = "no_capacity"
         case readOnly = "read_only"
         case tokenFileInvalid = "token_file_invalid"
+        case certificateExpired = "certificate_expired"
+        case certificateExpiring = "certificate_expiring"
 
         var severity: Health {
             switch self {

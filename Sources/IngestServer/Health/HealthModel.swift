@@ -18,14 +18,14 @@ struct HealthModel {
             codecIssues, compressionIssues, peerIssues, diskIssues, rejectedDiskIssues, clockIssues,
             drainIssues,
             spaceIssues, modeIssues,
-            tokenIssues,
+            tokenIssues, certificateIssues,
             recoveryIssues,
         ]
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
         let notes: [[String]] = [
             voterNotes, replicaNotes, placementNotes, recoveryNotes, unknownFileNotes, clockNotes,
             versionNotes, defaultNotes, diskNotes, maintenanceNotes, uploadNotes, importNotes,
-            decompressionNotes, balanceNotes,
+            decompressionNotes, balanceNotes, rotationNotes, encryptionNotes,
         ]
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,

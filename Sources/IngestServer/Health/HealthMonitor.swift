@@ -69,7 +69,7 @@ struct HealthMonitor: Sendable {
         let hasQuorum = try await quorum
         var observed = try await observeState()
         observed.probes = probes
-        observed.disk = liveness.localDisk
+        (observed.disk, observed.now) = (liveness.localDisk, .now)
         observed.tokenFileFailure = tokenFileFailure()
         observed.hasQuorum = hasQuorum
         observed.voters = try await listed
@@ -97,7 +97,7 @@ struct HealthMonitor: Sendable {
     func reachability(refresh: Bool) async throws -> HealthObservations {
         let probes = try await peerProbe.value(refresh: refresh)
         var observed = try await driver.read { HealthObservations(observer: localID, in: $0) }
-        observed.probes = probes
+        (observed.probes, observed.disk) = (probes, liveness.localDisk)
         return observed
     }
 

@@ -36,6 +36,7 @@ struct HealthObservations: Sendable {
     var failureDomain = FailureDomain.host
     /// Results for the other members that are recorded as up.
     var probes: [PeerID: PeerProbe] = [:]
+    var now = WallTime(seconds: 0)
     var hasQuorum = true
     var voters = Voters.unmanaged
     var etcdStorage = EtcdStorageStatus()

@@ -30,12 +30,17 @@ struct DiskRoutes: Sendable {
     }
 
     private func disks() async throws -> [DiskDocument] {
-        let offline = try await monitor.reachability(refresh: true).offline
+        let observed = try await monitor.reachability(refresh: true)
+        let offline = observed.offline
+        let reports = Dictionary(uniqueKeysWithValues: HealthModel(observed).disks.map { ($0, $1) })
         let pending = monitor.repairProgress().fileCounts
         let disks = try await driver.read { state in
             state.holders.map { holder in
                 var disk = DiskDocument(holder, in: state, offline: offline)
                 if holder.isDraining { disk.isSpare = state.areSpare([holder.peer]) }
+                disk.encrypted =
+                    (reports[holder.owner]?.encryption?[holder.disk?.path ?? ""] ?? .unknown)
+                    .rawValue
                 disk.repairFiles = pending[holder.peer]
                 return disk
             }

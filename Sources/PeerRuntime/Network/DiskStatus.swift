@@ -1,3 +1,5 @@
+import PosixIO
+
 /// The problems of a peer's data directory and disks that the replicated state does not show.
 package struct DiskStatus: Codable, Equatable, Sendable {
     /// Root records that could not be written, or that have been waiting for a long time.
@@ -18,6 +20,10 @@ package struct DiskStatus: Codable, Equatable, Sendable {
     package var sharedFileSystems: [[String]]?
     /// What the peer gives uploads that specify no redundancy.
     package var defaultRedundancy: String?
+    /// Of the data directory, whose path is empty here, and of each disk that is online. Releases up to
+    /// 0.5.0 report neither this nor `keys`.
+    package var encryption: [String: DiskEncryption]?
+    package var keys: KeyStatus?
 
     package init(
         missingRecordCount: Int = 0, recordError: String? = nil, unknownShardCount: Int = 0,
@@ -34,7 +40,7 @@ package struct DiskStatus: Codable, Equatable, Sendable {
         case recordError = "record_error"
         case recordErrorsByPath = "record_errors_by_path"
         case unknownShardCount = "unknown_shards"
-        case recovery
+        case recovery, encryption, keys
         case waitingPaths = "waiting_paths"
         case rejectedPaths = "rejected_paths"
         case sharedFileSystems = "shared_file_systems"

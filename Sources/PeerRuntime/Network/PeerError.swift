@@ -39,7 +39,7 @@ package enum PeerError: Error, CustomStringConvertible {
         case .notJoined(let address, let cause):
             """
             cannot get cluster information from \(address): \(cause); check that this is a peer \
-            port, that both peers have the same secret and that their clocks are correct
+            port, and that the secret is the one that the cluster uses now
             """
         case .badReceipt(let peer, let reason): "invalid receipt from peer \(peer): \(reason)"
         }

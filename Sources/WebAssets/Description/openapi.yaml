@@ -2117,6 +2117,7 @@ components:
           required: [kind, detail]
           properties: {kind: {enum: [missing, read-only, errors, hung, foreign, starting]}}
         files: {type: integer, description: 'Replicas, fragments and index files.'}
+        encrypted: {enum: ['yes', 'no', unknown], description: Whether it is stored above dm-crypt.}
         spare: {type: boolean, description: Whether its drain is complete. Absent without a drain.}
         repair_files: {type: integer, description: Its files that repair or a drain still has to write elsewhere. Absent if there are none.}
     Upload:

@@ -8,19 +8,25 @@ struct DiskTable {
     init(_ disks: [DiskDocument]) { self.disks = disks }
 
     var lines: [String] {
-        var table = TextTable([
-            "DISK", "PEER", "HOST", "PATH", "STATE", "CAPACITY", "USED", "RESERVED", "FREE", "USE%",
-            "FILES",
-        ])
+        let showsEncryption = disks.contains { $0.encrypted == "yes" }
+        var table = TextTable(
+            [
+                "DISK", "PEER", "HOST", "PATH", "STATE", "CAPACITY", "USED", "RESERVED", "FREE",
+                "USE%",
+                "FILES",
+            ] + (showsEncryption ? ["ENCRYPTED"] : []))
         table.rightAligned = Set(5...10)
         for disk in disks {
             let peer = disk.peername.isEmpty ? "…\(disk.peer.suffix(8))" : disk.peername
             let place = [peer, disk.host ?? "", disk.path ?? "(data directory)"]
             table.add(
-                ["…\(disk.id.suffix(8))"] + place + [Self.state(of: disk)] + Self.usage(of: [disk]))
+                ["…\(disk.id.suffix(8))"] + place + [Self.state(of: disk)] + Self.usage(of: [disk])
+                    + (showsEncryption ? [disk.encrypted ?? "unknown"] : []))
         }
         if disks.count > 1 {
-            table.add(["total", "", "", disks.count.counting("disk"), ""] + Self.usage(of: disks))
+            table.add(
+                ["total", "", "", disks.count.counting("disk"), ""] + Self.usage(of: disks)
+                    + (showsEncryption ? [""] : []))
         }
         let faults = disks.compactMap { disk in
             disk.fault.flatMap { $0.detail.isEmpty ? nil : "\(disk.name): \($0.detail)" }

@@ -134,6 +134,9 @@ struct DisksCommand: AsyncParsableCommand {
             try await target.perform("removed") {
                 try await $0.removeDisk($1.id, acceptingLoss: acceptLoss)
             }
+            Console.notify(
+                "the disk still holds file contents, names and the audit trail; erase it before it "
+                    + "leaves your hands (see \"Erase a disk\" in the manual)")
         }
     }
 

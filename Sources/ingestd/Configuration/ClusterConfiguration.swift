@@ -14,7 +14,8 @@ struct ClusterConfiguration: Sendable {
         case managed(ClusterFile)
     }
 
-    var secret: ClusterSecret
+    var secret: ClusterKeyring
+    var secretPath: String
     var etcd: Etcd
     /// HOST:PORT for daemons and for other members, where peers run etcd.
     var etcdClientAddress: String
@@ -75,8 +76,9 @@ struct ClusterConfiguration: Sendable {
         compactsEtcd = try values.flag(.etcdCompact)
         gracePeriod = try values.gracePeriod()
         keptCommandCount = try values.integer(.keptCommands, in: 10...1_000_000)
+        secretPath = path
         do throws(IdentityError) {
-            secret = try ClusterSecret.load(from: path)
+            secret = try ClusterKeyring.load(from: path)
         } catch {
             guard case .missing = error else { throw error }
             throw ConfigurationError.value(
@@ -89,10 +91,10 @@ struct ClusterConfiguration: Sendable {
         advertised = given.isEmpty ? nil : given
     }
 
-    /// The name or address of this machine for others.
+    /// The name or address of this machine for others, without the brackets of an IPv6 address.
     func advertisedHost(machineName: String) -> String {
         if let advertised, let colon = advertised.lastIndex(of: ":") {
-            return String(advertised[..<colon])
+            return advertised[..<colon].filter { !"[]".contains($0) }
         }
         return host == "0.0.0.0" || host == "::" ? machineName : host
     }
@@ -100,6 +102,6 @@ struct ClusterConfiguration: Sendable {
     /// Where others reach this peer once it listens on `port`.
     func address(port: Int, machineName: String) -> String {
         if let advertised { return advertised }
-        return "\(advertisedHost(machineName: machineName)):\(port)"
+        return "\(advertisedHost(machineName: machineName).asURLHost):\(port)"
     }
 }

@@ -1,4 +1,5 @@
 import ClusterCore
+import EtcdSupervisor
 import ImportService
 import IngestAPI
 import IngestServer
@@ -61,6 +62,7 @@ struct DaemonConfiguration: Sendable {
     var port: Int
     /// `nil` for plain HTTP.
     var certificate: WatchedFiles<KeyedCertificate>?
+    var certificatePath: String
     /// `nil` where everybody may do everything.
     var tokens: AccessTokens?
     /// By which clients that have no token may call it, in lower case.
@@ -197,6 +199,11 @@ struct DaemonConfiguration: Sendable {
         self.zone = zone.isEmpty ? nil : zone
         self.hostTag = hostTag.isEmpty ? nil : hostTag
         cluster = try ClusterConfiguration(values, dataDirectory: dataDirectory)
+        if let keyring = cluster?.secret,
+            keyring.trusted.map(\.fingerprint) != [keyring.fingerprint]
+        {
+            server.secrets = keyring.trusted.map(\.fingerprint)
+        }
         adoptedName = try AdoptionFiles(in: dataDirectory).loadName()
         disks = try DiskList(values, dataDirectory: dataDirectory)
         guard disks.paths.isEmpty || maxVersion >= 4 else {
@@ -219,6 +226,7 @@ struct DaemonConfiguration: Sendable {
             gracePeriod =
                 try (try? values.gracePeriod()) ?? SettingValues { _ in nil }.gracePeriod()
         }
+        certificatePath = values.text(.tlsCertificate)
         certificate = try values.serverCertificate(.tlsCertificate, .tlsKey)
         let tokenFile = values.text(.tokenFile)
         self.tokenFile = tokenFile.isEmpty ? nil : tokenFile
@@ -261,7 +269,7 @@ struct DaemonConfiguration: Sendable {
         let missing = [certificate == nil ? "TLS" : nil, tokens == nil ? "a token" : nil]
             .compactMap(\.self).joined(separator: " and ")
         guard missing.isEmpty else {
-            throw ConfigurationError.exposed(address: "\(host):\(port)", missing: missing)
+            throw ConfigurationError.exposed(address: "\(host.asURLHost):\(port)", missing: missing)
         }
     }
 }

@@ -6,7 +6,7 @@ import PeerTransport
 struct InitEnvironment {
     private static let prefix = "INGESTD_INIT_"
 
-    let cluster: (peers: [String], secret: ClusterSecret)?
+    let cluster: (peers: [String], secret: ClusterKeyring)?
     let tlsAddress: String?
     let adminToken: String?
 
@@ -33,7 +33,7 @@ struct InitEnvironment {
     }
 
     private static func cluster(peers: String?, secret: String?) throws -> (
-        peers: [String], secret: ClusterSecret
+        peers: [String], secret: ClusterKeyring
     )? {
         if peers == nil, secret == nil { return nil }
         let addresses = (peers ?? "").split { $0 == "," || $0.isWhitespace }.map(String.init)
@@ -46,7 +46,7 @@ struct InitEnvironment {
                 "INGESTD_INIT_PEERS must list the initial peers as HOST:PORT, e.g. one:9096,two:9096"
             )
         }
-        guard let parsed = ClusterSecret(hexadecimal: secret ?? "") else {
+        guard let parsed = ClusterKeyring(text: secret ?? "") else {
             throw ValidationError(
                 "INGESTD_INIT_SECRET must have 64 hexadecimal digits; generate it with: ingestd secret"
             )

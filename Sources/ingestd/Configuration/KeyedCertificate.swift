@@ -6,6 +6,8 @@ struct KeyedCertificate: Sendable {
     let key: NIOSSLPrivateKeySource
     /// When the first of them ends to be valid, in seconds since 1970.
     let end: Int
+    /// When the last of them becomes valid.
+    let start: Int
 
     /// - Throws: `ConfigurationError` for what cannot be read, or does not belong together.
     init(
@@ -16,6 +18,7 @@ struct KeyedCertificate: Sendable {
             certificateContents, NIOSSLCertificate.fromPEMBytes)
         chain = certificates.map { .certificate($0) }
         end = certificates.map { Int($0.notValidAfter) }.min() ?? 0
+        start = certificates.map { Int($0.notValidBefore) }.max() ?? 0
         self.key = .privateKey(
             try key.parse(keyContents) { try NIOSSLPrivateKey(bytes: $0, format: .pem) })
         do {

@@ -52,6 +52,9 @@ final class WatchedFiles<Content: Sendable>: Sendable {
     /// Why the files could not be reloaded; `nil` once they are valid again.
     var failure: String? { state.withLock { $0.failure } }
 
+    /// Probable mistakes in the content.
+    var currentWarnings: [String] { warnings(content) }
+
     /// Looks at the files until the task is cancelled.
     func watch(_ log: Logger) async throws {
         logWarnings(log)

@@ -30,7 +30,7 @@ extension InProcessAPI {
     ) async throws -> Reply {
         let (method, target) = try #require(line.halves(at: " "))
         let token = TokenRecord(Self.token(scope), scopes: [])
-        let keys = daemon.s3.settings.keys(tokenID: token.id, digest: token.digest)
+        let keys = daemon.s3.settings.keys(tokenID: token.id, digest: token.digest)[0]
         let (time, payload) = (WallTime.now, Signer.unsignedPayload)
         var fields = headers.merging([
             "host": "localhost", "x-amz-date": time.signingText, "x-amz-content-sha256": payload,

@@ -16,6 +16,8 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     case unreachable(address: String, reason: String)
     /// The other side could not prove who it is, or wants to know who we are.
     case insecure(address: String, reason: String)
+    /// The server's certificate is wrong, whatever CA the client trusts.
+    case badServerCertificate(address: String, reason: String, remedy: String)
     /// The connection ended, or nothing came for too long, before the answer was complete.
     case connectionLost(address: String, reason: String)
     /// The response to a change was lost, and the request is not safe to repeat on another peer.
@@ -33,7 +35,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
             "the connection to \(address) was lost: \(reason)"
         case .refused(let document): document.message
         case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
-            .bodyTooLarge, .insecure, .notUnderstood:
+            .bodyTooLarge, .insecure, .badServerCertificate, .notUnderstood:
             description
         }
     }
@@ -62,7 +64,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
                 .offsetMismatch, .tooManyRequests,
             ].contains { $0.type == document.type }
         case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
-            .bodyTooLarge, .insecure, .notUnderstood:
+            .bodyTooLarge, .insecure, .badServerCertificate, .notUnderstood:
             false
         }
     }
@@ -76,7 +78,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
                 $0.type == document.type
             }
         case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
-            .bodyTooLarge, .insecure, .notUnderstood:
+            .bodyTooLarge, .insecure, .badServerCertificate, .notUnderstood:
             false
         }
     }
@@ -90,7 +92,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     /// Whether no part of the request has left the client.
     var isBeforeSending: Bool {
         switch self {
-        case .unreachable, .insecure: true
+        case .unreachable, .insecure, .badServerCertificate: true
         default: false
         }
     }
@@ -119,6 +121,8 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
                 + "--ca-file or INGEST_CA_FILE"
         case .connectionLost(let address, let reason):
             "the connection to \(address) was lost: \(reason); try again"
+        case .badServerCertificate(let address, let reason, let remedy):
+            "TLS connection to \(address) failed: the server certificate \(reason); \(remedy)"
         case .outcomeUnknown:
             "\(cause); the outcome is unknown, so check whether the change was made before you "
                 + "repeat it"

@@ -1,28 +1,43 @@
 import ArgumentParser
+import EtcdSupervisor
 import Foundation
 import PeerTransport
 import PosixIO
 
 /// The certificate, admin token and settings that `init --tls` creates.
 struct APICredentials {
-    private enum File: String, CaseIterable {
+    enum File: String, CaseIterable {
         case authority = "api-ca.crt"
         case certificate = "api.crt"
         case key = "api.key"
         case tokens = "api.tokens"
         case adminToken = "admin.token"
+        /// What the CA of a standalone daemon is derived from.
+        case authoritySecret = "api-ca.secret"
+
+        func path(in directory: String) -> String { directory + "/" + rawValue }
     }
 
     static let fileNames: [String] = File.allCases.map(\.rawValue)
     static let tokenFileName = File.tokens.rawValue
 
     private let directory: String
-    /// Without the brackets of an IPv6 address.
-    private let host: String
+    /// Without the brackets of an IPv6 address. The first is the one in the client settings.
+    private let hosts: [String]
     private let port: Int
 
-    /// - Parameter address: `HOST` or `HOST:PORT`.
-    init(address: String, directory: String) throws {
+    /// - Parameter addresses: `HOST` or `HOST:PORT`, also separated by commas. The port is that of the
+    ///   first.
+    init(addresses: [String], directory: String) throws {
+        let parsed = try addresses.flatMap {
+            $0.split(separator: ",", omittingEmptySubsequences: false)
+        }
+        .map { try Self.parse(String($0)) }
+        (hosts, port) = (parsed.map(\.host), parsed[0].port)
+        self.directory = URL(fileURLWithPath: directory).path
+    }
+
+    private static func parse(_ address: String) throws -> (host: String, port: Int) {
         let url = URLComponents(string: "https://" + address)
         let host = (url?.encodedHost ?? "").filter { !"[]".contains($0) }
         let port = url?.port ?? 9094
@@ -33,10 +48,10 @@ struct APICredentials {
                 "--tls \(address.debugDescription) is invalid; give the host name or IP address that "
                     + "clients connect to, e.g. ingest.example.org or [::1]:9094")
         }
-        self.host = host
-        self.port = port
-        self.directory = URL(fileURLWithPath: directory).path
+        return (host, port)
     }
+
+    var certifiedHosts: [String] { Set(hosts + ["localhost", "127.0.0.1", "::1"]).sorted() }
 
     /// The values for `ingestd.yaml`, by setting name.
     var settings: [String: String] {
@@ -51,7 +66,7 @@ struct APICredentials {
     /// Shell commands that configure `ingest-cli`.
     var clientExports: [String] {
         [
-            "export INGEST_API=" + Self.quoted("https://" + address(host)),
+            "export INGEST_API=" + Self.quoted("https://" + address(hosts[0])),
             "export INGEST_CA_FILE=" + Self.quoted(path(.authority)),
             "export INGEST_TOKEN_FILE=" + Self.quoted(path(.adminToken)),
         ]
@@ -64,30 +79,32 @@ struct APICredentials {
         }
     }
 
-    func save(secret: ClusterSecret, adminToken: String?) throws {
-        let hosts = Set([host, "localhost", "127.0.0.1", "::1"]).sorted()
-        let issued = try APICertificate(secret: secret, hosts: hosts, now: Date())
+    /// - Parameter keyring: `nil` for a standalone daemon, which gets a CA of its own.
+    func save(keyring: ClusterKeyring?, adminToken: String?) throws {
+        let secrets = keyring?.trusted ?? [.random()]
+        let authorities = try secrets.map(APIAuthority.init)
+        let issued = try authorities[0].issue(for: certifiedHosts, now: Date())
         let token = adminToken ?? ClusterSecret.random().text
-        let contents: [(File, String)] = [
-            (.authority, issued.authorityPEM), (.certificate, issued.certificatePEM),
-            (.key, issued.keyPEM), (.tokens, token + " admin"), (.adminToken, token),
+        var contents: [(File, String)] = [
+            (.authority, try authorities.map { try $0.pem }.joined(separator: "\n")),
+            (.certificate, issued.certificatePEM), (.key, issued.keyPEM),
+            (.tokens, token + " admin"), (.adminToken, token),
         ]
+        if keyring == nil { contents.append((.authoritySecret, secrets[0].text)) }
         for (file, text) in contents {
             try FileSystem.saveFile(path(file), Array((text + "\n").utf8), permissions: 0o600)
         }
     }
 
     private var listenHost: String {
-        if host == "localhost" { return "127.0.0.1" }
-        if host == "::1" || host.hasPrefix("127.") { return host }
-        return host.contains(":") ? "::" : "0.0.0.0"
+        let remote = hosts.filter { !["localhost", "::1"].contains($0) && !$0.hasPrefix("127.") }
+        if remote.isEmpty { return hosts[0] == "localhost" ? "127.0.0.1" : hosts[0] }
+        return remote.contains { $0.contains(":") } ? "::" : "0.0.0.0"
     }
 
-    private func address(_ host: String) -> String {
-        host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
-    }
+    private func address(_ host: String) -> String { "\(host.asURLHost):\(port)" }
 
-    private func path(_ file: File) -> String { directory + "/" + file.rawValue }
+    private func path(_ file: File) -> String { file.path(in: directory) }
 
     private static func quoted(_ text: String) -> String {
         if text.allSatisfy({ $0.isLetter || $0.isNumber || "/.:-_".contains($0) }) { return text }

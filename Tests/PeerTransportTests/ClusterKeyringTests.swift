@@ -1,0 +1,40 @@
+import Testing
+
+@testable import PeerTransport
+
+struct ClusterKeyringTests {
+    private let old = ClusterSecret.random()
+    private let new = ClusterSecret.random()
+
+    @Test func aRotationKeepsTheNameOfTheCluster() throws {
+        var keyring = ClusterKeyring(old)
+        #expect(keyring.text == old.text + "\n")
+        let steps: [((inout ClusterKeyring) throws -> Void, [ClusterSecret])] = [
+            ({ try $0.add(new) }, [old, new]), ({ try $0.use(new) }, [new, old]),
+            ({ try $0.use(old) }, [old, new]), ({ try $0.use(new) }, [new, old]),
+            ({ $0.drop() }, [new]),
+        ]
+        for (step, trusted) in steps {
+            for _ in 1...2 { try step(&keyring) }
+            #expect(keyring.trusted == trusted && keyring.fingerprint == old.fingerprint)
+            #expect(ClusterKeyring(text: keyring.text.replacing("\n", with: "\r\n")) == keyring)
+        }
+    }
+
+    @Test func stepsInTheWrongOrderChangeNothing() throws {
+        var keyring = ClusterKeyring(old)
+        #expect(throws: RotationError.notAdded(new.fingerprint)) { try keyring.use(new) }
+        try keyring.add(new)
+        #expect(throws: RotationError.rotationInProgress(new.fingerprint)) {
+            try keyring.add(.random())
+        }
+        keyring.drop()
+        #expect(keyring == ClusterKeyring(old))
+    }
+
+    @Test(arguments: ["next", "next 00", "cluster xyz", "other NEW", "next NEW previous NEW"])
+    func aMalformedFileIsRejected(rest: String) {
+        #expect(
+            ClusterKeyring(text: old.text + "\n" + rest.replacing("NEW", with: new.text)) == nil)
+    }
+}
