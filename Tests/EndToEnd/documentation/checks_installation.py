@@ -12,7 +12,7 @@ from packages import install
 from s3_clients import AWS
 
 PAGE = 'docs/operations/three-servers.md'
-NAMES = ('one', 'two', 'three')
+NAMES = ('one', 'two', 'three', 'store')
 USER_ID = 64_999
 # Only the package manager, systemd and ssh are replaced.
 PRELUDE = '''
@@ -89,6 +89,15 @@ class Server:
             time.sleep(1)
         return output
 
+    def start_balancer(self, configuration):
+        (path := self._root / 'haproxy.cfg').write_text(configuration)
+        with open(self._root / 'daemon.log', 'w') as log:
+            self._daemon = self._spawn(f'exec haproxy -db -f {path}', log)
+        self.wait_for('curl -fsk https://localhost:9094/readyz')
+
+    def kill(self):
+        self._daemon.kill()
+
     def stop(self):
         if self._daemon:
             self._daemon.terminate()
@@ -101,11 +110,12 @@ def the_installation_page_works_as_written(bench):
     [settings], [tokens] = examples(PAGE, 'Set up', ['yaml']), examples(PAGE, 'Create tokens')
     operator = ''.join(re.findall(r'(?m)^export .*\n', tokens))
     switch = Switch()
-    servers = [Server(bench, name, switch) for name in NAMES]
+    *servers, balancer = machines = [Server(bench, name, switch) for name in NAMES]
     first = servers[0]
     try:
+        for machine in machines:
+            machine.resolve(machines)
         for server in servers:
-            server.resolve(servers)
             server.run(packages + mounts + (create if server is first else join.replace(' two', f' {server.name}')))
             server.edit_settings(settings)
             server.run(start)
@@ -118,9 +128,18 @@ def the_installation_page_works_as_written(bench):
         expect('survives: 4 disk failures, 1 host failure' in output and 'samples.csv' in output, '%s', output)
         for server in servers:
             server.wait_for('ls /mnt/backups/ingestd/*/identity.json')
+        section = 'One address for S3 clients and browsers'
+        balancer.start_balancer(examples(PAGE, section, ['haproxy'])[0])
+        first.run(operator + examples(PAGE, section)[0])
+        # Its shell stays the client.
+        first.kill()
+        for _ in servers:
+            first.run(operator + examples(PAGE, section)[0])
+        first.run(operator + 'ingest-cli commit lab-raw --token-file lab.token'
+                  ' && ingest-cli cat lab-raw/copy.csv | cmp - /mnt/share/lab/samples.csv')
     finally:
-        for server in servers:
-            server.stop()
+        for machine in machines:
+            machine.stop()
         switch.close()
 
 

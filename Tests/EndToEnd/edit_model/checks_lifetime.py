@@ -11,6 +11,7 @@ from daemon import CheckSkipped, Daemon, expect
 from dataset_model import REDUNDANCIES, WIDE_CODE
 from edit_model.access import Access
 from edit_model.advice import Advice
+from edit_model.continuity import Continuity
 from edit_model.disks import Disks
 from edit_model.hardware import Hardware
 from edit_model.inputs import CompressibleInputs
@@ -51,6 +52,7 @@ class Lifetime:
         added = [sequence.management.set_compression, *self._teams.steps, *access.steps]
         self._ordinary = sequence.weights | dict.fromkeys(added, 3)
         disruptive = hardware.steps + self._maintenance.steps + self._recoveries.steps + judges.steps
+        disruptive += Continuity(sequence, installation, runbooks, hardware, self._maintenance, self._recoveries).steps
         self._weights = self._ordinary | dict.fromkeys(map(self._healed, disruptive), 1)
 
     def begin(self):

@@ -1,19 +1,11 @@
 """A small reference installation: three servers of three disks, 4+2, TLS, tokens, a short log and short timers."""
 import contextlib
-import shutil
 
-from calls import bearer, call
 from cluster import expect_in_time
-from cluster_version import NEWEST_VERSION, expect_newest_version
 from datasets.checks_model import SETTINGS
-from disks.servers import Servers
+from disks.secure_servers import SecureServers
 from edit_model.faults import start_all
-from edit_model.service import Endpoint
 from imports import sources
-from ports import free_port
-from releases.checks_release import released_version
-from s3_requests import S3Client
-from wire import API, trusting
 
 KEPT_COMMANDS = 20
 SERVER_SETTINGS = {name: value for name, value in SETTINGS.items() if name != 'INGESTD_CLUSTER_COPIES'} | {
@@ -22,83 +14,13 @@ SERVER_SETTINGS = {name: value for name, value in SETTINGS.items() if name != 'I
     'INGESTD_TIMERS_CAPACITY': '2s', 'INGESTD_CLUSTER_SHARD_SIZE': '8MiB'}
 
 
-class Installation(Servers):
-    """Only the first server's `init` names the code. Clients use the operator's cluster-wide token."""
-
+class Installation(SecureServers):
     def __init__(self, bench, bucket, grace_period, program):
         """`bucket`: the `sources.Source` that imports may read. `program`: what the first servers run."""
         self.share = bench.directory / 'share'
         self.share.mkdir()
-        self._build = str(bench.options.daemon)
-        self.authority, self.token_file = bench.directory / 'api-ca.crt', bench.directory / 'operator.token'
-        self._settings = SERVER_SETTINGS | sources.settings(bench, bucket.url, 's3://b/', f'file://{self.share}/') | {
-            'INGESTD_CLUSTER_GRACE_PERIOD': grace_period, 'INGEST_CA_FILE': str(self.authority),
-            'INGEST_TOKEN_FILE': str(self.token_file)}
-        # {server: endpoint} of the servers that clients may use.
-        self.endpoints = {}
-        self._headers = self._tls = self._s3_credentials = None
-        super().__init__(bench, peers=3, disks=3, erasure='4+2')
-        for server in self.peers:
-            server.program = str(program)
-
-    def make_peer(self, name, *arguments, **settings):
-        port = free_port()
-        server = super().make_peer(name, *arguments, '--listen', f'127.0.0.1:{port}', **settings)
-        server.environment |= self._settings | {'INGESTD_S3_LISTEN': f'127.0.0.1:{free_port()}'}
-        server.init_flags += ['--tls', 'localhost']
-        server.name, server.port, server.headers, server.tls = name, port, self._headers, self._tls
-        return server
-
-    def new_server(self):
-        """One that is not initialized yet."""
-        return self.make_peer(f'p{len(self._made)}')
-
-    def start(self):
-        """Founds the cluster as docs/operations/three-servers.md does."""
-        first = self.peers[0]
-        first.init()
-        shutil.copy(first.directory / 'api-ca.crt', self.authority)
-        first.tls = self._tls = trusting(self.authority)
-        self._headers = self.authorize_operator(first)
-        self.token_file.touch(mode=0o600)
-        self.token_file.write_text(self._headers[0][1].removeprefix('Bearer '))
-        self._s3_credentials = first.api.get_json('/s3/credentials')
-        for server in self.peers:
-            server.headers, server.tls = self._headers, self._tls
-            self.endpoints[server] = self.endpoint(server)
-        super().start()
-        start_all(self)
-        return self
-
-    def authorize_operator(self, server):
-        """Starts a server that knows only its own admin token, and gives its client a new one of the operator."""
-        server.headers = bearer((server.directory / 'admin.token').read_text().strip())
-        expect_newest_version(server.start(), NEWEST_VERSION if server.program == self._build else released_version())
-        token = call(server.api, 'POST', '/tokens', name='operator', scopes='admin').json['token']
-        server.headers = server.api.headers = bearer(token)
-        return server.headers
-
-    def endpoint(self, server, s3_credentials=None):
-        s3 = API('127.0.0.1', int(server.environment['INGESTD_S3_LISTEN'].rpartition(':')[2]), tls=self._tls)
-        return Endpoint(
-            API('127.0.0.1', server.port, server.headers, self._tls),
-            S3Client(s3, s3_credentials or self._s3_credentials))
-
-    def admit(self, server):
-        self.peers.append(server)
-        self.endpoints[server] = self.endpoint(server)
-
-    def dismiss(self, server):
-        self.peers.remove(server)
-        del self.endpoints[server]
-
-    def other_than(self, server):
-        return next(other for other in self.running if other is not server)
-
-    def lose_ssd(self, server):
-        if server.is_meant_to_run:
-            server.kill()
-        shutil.rmtree(server.directory)
+        settings = SERVER_SETTINGS | sources.settings(bench, bucket.url, 's3://b/', f'file://{self.share}/')
+        super().__init__(bench, settings | {'INGESTD_CLUSTER_GRACE_PERIOD': grace_period}, program)
 
     def fail_disk(self, disk):
         """Unmounts it, and returns its ID once every server has noticed."""

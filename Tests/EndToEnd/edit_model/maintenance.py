@@ -97,8 +97,9 @@ class Maintenance:
         server.add_disks(disk)
         return f'lose {disk.path.name}, and follow the advice {commands}'
 
-    def replace_server(self, dataset):
-        old, new, title = self._lose_server(dataset), self._installation.new_server(), 'recovery: Replace a dead peer'
+    def replace_server(self, dataset, server=None):
+        old = self._lose_server(dataset, server)
+        new, title = self._installation.new_server(), 'recovery: Replace a dead peer'
         self._follow(title, 1, new, {'--tls four --host four': ' '.join(new.init_flags)})
         self._installation.admit(new.start())
         new.expect_disks()
@@ -121,8 +122,8 @@ class Maintenance:
         self._hardware.write(dataset)
         return disk, self._installation.owner_of(disk)
 
-    def _lose_server(self, dataset):
-        self._installation.lose_ssd(server := self._any_server())
+    def _lose_server(self, dataset, server=None):
+        self._installation.lose_ssd(server := server or self._any_server())
         self._installation.dismiss(server)
         for disk in server.disks:
             shutil.rmtree(disk.path)

@@ -32,7 +32,7 @@ class Recoveries:
     def __init__(self, sequence, installation, runbooks, hardware, access, judges):
         self._sequence, self._installation, self._hardware = sequence, installation, hardware
         self._service, self._random, self._follow = sequence.comparison.service, sequence.inputs.random, runbooks.follow
-        self._access, self._judges = access, judges
+        self._access, self._judges, self._rotation = access, judges, runbooks.rotation
         self._backups = []
         # The dataset that has lost shards, during `recover_beyond_redundancy`.
         self._damaged = None
@@ -87,6 +87,12 @@ class Recoveries:
         self._service.change('DELETE', '/catalog/allocated')
         return f'{server.name} loses its SSD and adopts its disks'
 
+    def adopt_after_loss(self, dataset, server):
+        self._installation.lose_ssd(server)
+        self._hardware.write(dataset)
+        self._follow(ADOPT, 0, server)
+        return f'{server.name} loses its SSD and adopts its disks'
+
     def restore_backup(self, dataset):
         """From the server's oldest backup."""
         server = self._any_server()
@@ -96,6 +102,7 @@ class Recoveries:
         self._hardware.write(dataset)
         words = f'{backup.path} --join {self._installation.other_than(server).address}'
         self._follow('recovery: Restore from a backup', 0, server, {'/backups/monday': words})
+        self._rotation.apply_to_stopped(server)
         return f'{server.name} loses its SSD and is restored from {backup.path.name}'
 
     # Several servers
@@ -161,6 +168,7 @@ class Recoveries:
         self._sequence.management.compact()
         others = [server for server in self._lose_all_ssds() if server is not first]
         first.ingestd('restore', older.path)
+        self._rotation.apply_to_stopped(first)
         first.ingestd('recover', '--force-new-cluster', '--from-backup', older.path)
         first.start()
         for server in others:

@@ -2,11 +2,13 @@
 from durability.checks_runbooks import Runbook
 from edit_model.advice import WAIT
 from manual import Shell
+from operations.rotation import Rotation
 
 
 class Runbooks:
     def __init__(self, bench, installation):
         self._installation, self._shell = installation, Shell(bench)
+        self.rotation = Rotation(installation, self._shell)
 
     def follow(self, title, number, server, replacing=None):
         """Runs a command block of `PAGE: SECTION` on a server, and starts its daemon if the block does."""
