@@ -43,6 +43,9 @@ package struct Retries: Sendable {
         backoff.reset()
     }
 
+    /// The next wait is short, because the end of the outage is near.
+    mutating func resetDelay() { backoff.reset() }
+
     /// Waits until the time to try again has come.
     ///
     /// - Throws: `error`, when trying again would not change it, or nothing got through for too long.

@@ -69,7 +69,10 @@ extension UploadContext {
     /// Finds the upload of an earlier process that used another address of this cluster.
     package func adoptSavedUpload(_ identity: [String]) async throws {
         guard isResumable else { return }
-        try await retrying { try await SavedUploads.adopt(identity, client) }
+        // Only a request may count as an answer of the service.
+        try await SavedUploads.adopt(identity, client) { upload in
+            try await retrying { try await client.uploadIfKnown(upload) != nil }
+        }
     }
 
     /// Returns once the upload has a coordinator, or has ended.

@@ -27,7 +27,7 @@ struct ResumingTransfer {
         var root: ImportedEntry?
         // Where the request before has begun, and whether it was answered with success.
         var former: UInt64?
-        var wasTaken = false
+        var (wasTaken, wasStranded) = (false, false)
         var wait = CoordinatorWait(patience: retries.patience, canContinue: canContinue)
         while true {
             var isSending = false
@@ -40,7 +40,9 @@ struct ResumingTransfer {
                     if root == nil, let end = body.byteCount { try await body.begin(at: end) }
                     if root == nil { root = try await body.finish() }
                     if let root { return (root, AddedOutput(name: "", cid: stored)) }
-                case .stranded(let status): throw try wait.check(status)
+                case .stranded(let status):
+                    if canContinue, !exchange(&wasStranded, with: true) { retries.resetDelay() }
+                    throw try wait.check(status)
                 case .open(let offset):
                     try check(offset, isBehind: wasTaken ? former : nil)
                     if former.map({ offset > $0 }) ?? true { retries.noteProgress() }

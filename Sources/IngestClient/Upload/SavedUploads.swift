@@ -73,7 +73,9 @@ final class SavedUploads: Sendable {
     /// if this service knows its upload.
     ///
     /// - Parameter words: Contain the client's `addressList`.
-    static func adopt(_ words: [String], _ client: ServiceClient) async throws {
+    static func adopt(
+        _ words: [String], _ client: ServiceClient, isKnown: (_ upload: String) async throws -> Bool
+    ) async throws {
         // Whatever cannot be read here cannot be resumed either.
         guard !words.isEmpty, !exists(words), let folder = try? StateFile.path("uploads"),
             let names = try? FileSystem.loadNames(ifPresent: folder), !names.isEmpty
@@ -84,7 +86,7 @@ final class SavedUploads: Sendable {
                 bytes.starts(with: source.utf8), let lock = try? DirectoryLock(other)
             else { continue }
             let upload = String(decoding: bytes.dropFirst(source.utf8.count), as: UTF8.self)
-            guard try await client.uploadIfKnown(upload) != nil else { continue }
+            guard try await isKnown(upload) else { continue }
             try SavedUploads(words).remove()
             try withExtendedLifetime(lock) {
                 try FileSystem.rename(other, to: directory(for: words))
