@@ -44,6 +44,19 @@ struct UploadLeaseTests {
         #expect(storedShards == [Names.cid("s0"), Names.cid("s1")])
     }
 
+    @Test mutating func itsShardsAreSpreadOverTheHostsBeforeTheCommit() throws {
+        let holders = try cluster.holders("s0")
+        for peer in holders {
+            let name = try #require(state.peer(peer)?.name)
+            try cluster.run(.joinPeer(Names.join(name, host: "shared", capacity: 1 << 40)))
+        }
+        #expect(state.survey(offline: []).misplacedUploadShards > 0)
+        try cluster.converge()
+        let spread = try cluster.holders("s0")
+        #expect(spread.count == 2 && Set(spread) != Set(holders))
+        #expect(state.survey(offline: []).misplacedUploadShards == 0)
+    }
+
     @Test mutating func itExpiresOnlyAfterItsCoordinatorWasDownForTheWholeLease() throws {
         var tracker = LeaseTracker(gracePeriod: .seconds(5))
         try cluster.stop([a])

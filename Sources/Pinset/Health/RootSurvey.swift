@@ -28,6 +28,8 @@ package struct RootSurvey: Equatable, Sendable {
     package var shardsSharingAHost = 0
     /// Redundant shards that are not misplaced, yet cannot survive the loss of one of several zones.
     package var shardsNeedingEveryZone = 0
+    /// Misplaced shards that only open uploads have.
+    package var misplacedUploadShards = 0
     /// Ordered by CID.
     package var unhealthy: [Root] = []
     package var unhealthyDrafts: [DraftID: ShardCensus] = [:]
@@ -64,6 +66,13 @@ extension PinsetState {
         }
         for group in deviating {
             survey.shards.add(group.total.count, assessor.worst[group.id] ?? .healthy)
+            guard group.placement.isInOpenUpload, !group.placement.isCommitted else { continue }
+            let shard = sample(of: group)
+            if group.placement.demands.contains(where: {
+                isMisplaced(shard, for: $0, offline: offline)
+            }) {
+                survey.misplacedUploadShards += group.total.count
+            }
         }
         // The index has the totals of the other pinned groups.
         let pinned = groupsNeedingAttention(lost: offline).filter(\.placement.isPinned)

@@ -18,11 +18,20 @@ extension PinsetState {
         _ search: RepairSearch, avoiding avoided: Set<PeerID> = []
     ) -> [PeerID: [Relocation]] {
         let misplaced = irregularFiles(search, actor: copier) { file in
-            isNeededByRoot(file.description.cid) && improvement(of: file, lost: search.lost) != nil
+            isLasting(file.description.cid) && improvement(of: file, lost: search.lost) != nil
         }
         return misplaced.mapValues { files in
             files.compactMap { relocation(of: $0, lost: search.lost, avoiding: avoided) }
         }
+    }
+
+    /// Whether a file stays long enough to be worth moving. A resumable upload can take days, and must
+    /// survive the loss of a server as a pin does.
+    func isLasting(_ file: CID) -> Bool {
+        isNeededByRoot(file)
+            || uses(of: file).contains {
+                uploads[$0.upload]?.lease != nil && uploads[$0.upload]?.isOpen == true
+            }
     }
 
     private func relocation(

@@ -14,7 +14,7 @@ extension PinsetState {
                 PeerCopy(shard: file.description.cid, peer: $0.peer, generation: $0.generation)
             }
         }
-        return irregularFiles(search, actor: verifier) { isNeededByRoot($0.description.cid) }
+        return irregularFiles(search, actor: verifier) { isLasting($0.description.cid) }
             .mapValues { $0.compactMap(spare) }
     }
 
