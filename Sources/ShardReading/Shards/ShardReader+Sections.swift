@@ -54,7 +54,11 @@ extension ShardReader {
                 .bytes
         }
         let head = try await read(0..<min(Self.headByteCount, shard.fileByteCount))
-        let header = try head.withUnsafeReadableBytes { try CARv2.Header(decoding: $0) }
+        let isCoded = head.readableBytesView.prefix(FragmentLayout.headerByteCount).allSatisfy {
+            $0 == 0
+        }
+        let start = isCoded ? try await headers(inFragmentsOf: shard.cid, at: placement) : head
+        let header = try start.withUnsafeReadableBytes { try CARv2.Header(decoding: $0) }
         let end = Int(clamping: header.indexOffset)
         guard (shard.storedByteCount..<shard.fileByteCount).contains(end) else {
             throw MalformedIndex()
@@ -65,6 +69,22 @@ extension ShardReader {
             let first = try head.withUnsafeReadableBytes(Self.firstEnvelope)
             return try Self.sections(rows, before: end, of: shard, first: first)
         }
+    }
+
+    /// The cells have zeros in place of the CAR headers, which end the trailer of every fragment.
+    private func headers(inFragmentsOf shard: CID, at placement: Placement) async throws
+        -> ByteBuffer
+    {
+        guard let route = placement.routes[shard], case .fragments(let layout, _) = route else {
+            throw MalformedIndex()
+        }
+        let range = layout.trailerSectionRange.suffix(FragmentLayout.headerByteCount)
+        for file in route.files {
+            let read = try await files.read(
+                [FileRange(file: file, range: range)], from: placement.holders)
+            if case .read(let bytes, _) = read[0] { return bytes }
+        }
+        throw MalformedIndex()
     }
 
     /// The keys at each file offset, ascending by offset.
