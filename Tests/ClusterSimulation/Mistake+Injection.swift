@@ -31,9 +31,6 @@ extension Mistake {
     }
 
     func alter(_ command: Command, in state: PinsetState) -> Command {
-        if self == .abortsWaitingUploads, case .lease(.releaseReservations(let id)) = command {
-            return .abortUpload(id, reason: "the peer that took it is lost")
-        }
         guard self == .removesOtherClaims,
             case .catalog(.removeClaims(let ids, let end, let kept)) = command
         else { return command }

@@ -6,6 +6,11 @@ extension Mistake {
     ///
     /// - Returns: `nil` if the action is to fail.
     func alter(_ action: RepairWorkflow.Action, in state: PinsetState) -> RepairWorkflow.Action? {
+        if self == .abortsWaitingUploads,
+            case .perform(.lease(.releaseReservations(let id))) = action
+        {
+            return .perform(.abortUpload(id, reason: "the peer that took it is lost"))
+        }
         if self == .repairCrowdsHosts, case .perform(.beginRepair(_, let request)) = action,
             state.shard(request.shard)?.fragmentOf != nil, request.kind == .move,
             state.peer(request.targets[0])?.host != state.peer(request.coordinator)?.host

@@ -167,11 +167,14 @@ final class SimulatedClient {
             // An impatient client continues elsewhere while its coordinator is still at work.
             let isImpatient = world.isFaulty && world.random(0...(blocks.isEmpty ? 3 : 11)) == 0
             let timeout = isImpatient ? world.random(5...60) : 5000
+            let absence = offset > 0 ? world.provokeLongAbsence(of: coordinator) : nil
             let result = try await attempt {
                 try await tasks.call(coordinator, "patch", timeout: timeout) { [upload] in
                     try await $0.uploads.append(blocks, at: offset, to: upload)
                 }
             }
+            // Like curl, this client can only wait.
+            if let absence { try await tasks.sleep(absence, "wait for the coordinator") }
             switch result {
             case .success(.offset(let current)):
                 if current < offset {

@@ -36,6 +36,16 @@ extension World {
         }
     }
 
+    /// A coordinator fails during a request, for longer than the grace period and maybe the lease.
+    ///
+    /// - Returns: The milliseconds until it returns.
+    func provokeLongAbsence(of coordinator: SimulatedPeer) -> Int? {
+        guard truth.clusterVersion >= 6, mishap(12) else { return nil }
+        let pause = random(22_000...60_000)
+        after(random(0...40), "long absence") { [unowned self] in crash(coordinator, pause: pause) }
+        return pause
+    }
+
     private func checkMayAbort(_ upload: UploadRecord, by command: Command) {
         if let next = handovers.successors[upload.id] {
             if truth.upload(next)?.isOpen == true {

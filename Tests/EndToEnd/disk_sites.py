@@ -23,12 +23,16 @@ NOT_REACHED = {
     'only a token that expires or is revoked needs it': ('RevokedTokens save: saveFile',),
     'an etcd that the daemon starts has files of its own around it': (
         'Ballast keep: removeFile', 'Ballast keep: FileDescriptor', 'Ballast keep: preallocate', 'EtcdProcess savePlace: saveFile',
-        'EtcdProcess beginAnother: removeTree', 'EtcdProcess beginAnother: FileDescriptor', 'EtcdProcess beginAnother: rename',
+        'EtcdProcess beginAnother: removeTree', 'EtcdProcess beginAnother: rename',
         'EtcdProcess movedForRecovery: rename', 'EtcdLogSegment commitAllEntries: truncate',
         'EtcdLogSegment commitAllEntries: writeAll', 'EtcdLogSegment commitAllEntries: synchronize',
         'EtcdProcess removeData: removeTree', 'EtcdProcess setDataAside: rename', 'EtcdProcess forget: removeTree',
-        'EtcdProcess start: makeDirectory', 'EtcdProcess start: saveFile', 'EtcdProcess start: removeFile',
-        'EtcdProcess start: rename', 'EtcdProcess start: FileDescriptor', 'ManagedEtcd run: makeDirectory'),
+        'EtcdProcess start: makeDirectory', 'EtcdProcess start: saveFile', 'ManagedEtcd run: makeDirectory',
+        'EtcdOutput openForAppending: FileDescriptor', 'EtcdOutput openNew: removeFile', 'EtcdOutput openNew: rename',
+        'EtcdOutput trim: saveFile', 'EtcdOutput trim: truncate'),
+    'only a rotation or a renewal does it': (
+        'ClusterKeyring+File savePrivateFile: saveFile', 'IssuedCertificate completeReplacement: removeFile',
+        'IssuedCertificate completeReplacement: synchronizeDirectory'),
     'another command does it, while no daemon runs': (
         'RecoverCommand run: DirectoryLock',
         'StateCommand run: DirectoryLock', 'StateCommand run: DirectoryLock 2', 'StateCommand run: DirectoryLock 3',

@@ -77,7 +77,8 @@ extension World {
         else { return }
         note("\(disk.name) is \(isDead ? "dead" : "drained")")
         count(.retiredDisk)
-        if isDead { (disk.isDead, disk.isMounted) = (true, false) }
+        // Its owner may not have seen the attachment yet, and now never will.
+        if isDead { (disk.isDead, disk.isMounted, disk.isAttached) = (true, false, true) }
         if !isDead || random(0...1) == 0 {
             anyPeer()?.performPersistently(.disk(.setDraining(disk.id, true))) { _ in }
         }

@@ -4,7 +4,7 @@ from cluster import MIB, expect_in_time
 from daemon import expect
 from edit_model.faults import start_all
 from trees import read_tree, synchronize
-from uploads.relays import Relays
+from uploads.relays import SEALED_BYTES, Relays
 
 SIZE = 24 * MIB
 
@@ -52,7 +52,7 @@ class Continuity:
             relays.pause_at(SIZE * 3 // 4)
             client = relays.client(self._random.sample(installation.peers, len(installation.peers)))
             command = client.start('add', '-Q', '--name', name, '--shard-size', '2MiB', source)
-            server, status = relays.await_sealed(command, SIZE // 2)
+            server, status = relays.await_sealed(command, SEALED_BYTES)
             server.kill()
             outcome = react(server)
             before = relays.sent

@@ -6,6 +6,7 @@ import pathlib
 import random
 import re
 import signal
+import time
 
 import archives
 from calls import call
@@ -19,7 +20,7 @@ from edit_model.faults import start_all
 from forms import random_bytes
 from trees import synchronize
 from uploads.checks_resume import Resumable
-from uploads.relays import Relays
+from uploads.relays import SEALED_BYTES, Relays
 
 SIZE = 32 * MIB
 # Requests, TLS records and inner nodes.
@@ -42,7 +43,7 @@ class Handover:
         with Relays(cluster) as relays:
             relays.pause_at(SIZE * 3 // 4)
             command = relays.client(cluster.peers[:1] if between else cluster.peers).start(*words)
-            coordinator, status = relays.await_sealed(command, SIZE // 2)
+            coordinator, status = relays.await_sealed(command, SEALED_BYTES)
             coordinator.kill()
             first = relays.sent
             if between:
@@ -113,9 +114,13 @@ def put_into_a_dataset(case):
 def source_that_changes(case):
     files = tree(case.name)
     synchronize(case.source, files)
-    changed = files | {'d0/f0': random_bytes('changed', MIB)}
-    words = 'add', '--name', case.name, case.source
-    case.run(*words, between=lambda: synchronize(case.source, changed), unsent_bytes=MIB)
+
+    def change():
+        synchronize(case.source, files | {'d0/f0': random_bytes('changed', MIB)})
+        uploads = case.cluster.running[0].api.get_lines
+        eventually(lambda: any('waiting' in upload for upload in uploads('/uploads')), 'the upload does not wait')
+
+    case.run('add', '--name', case.name, case.source, between=change, unsent_bytes=MIB)
     case.expect_version(1, case.hash(case.source))
 
 
@@ -163,7 +168,10 @@ def one_command_survives_the_loss_of_two_coordinators(bench):
         relays.pause_at(size * 6 // 8)
         second, _ = relays.await_sealed(command, size // 2)
         start_all(cluster)
-        expect_in_time(lambda: _misplaced(cluster))
+        deadline = time.monotonic() + 600
+        while found := _misplaced(cluster):
+            expect(time.monotonic() < deadline, 'repair does not finish: %s', found)
+            time.sleep(2)
         second.kill()
         sealed = max(upload.get('sealed_bytes', 0) for upload in first.api.get_lines('/uploads'))
         evict_shards(cluster)
@@ -185,7 +193,7 @@ def _misplaced(cluster):
     busy = [
         w for peer in cluster.peers for w in peer.api.get_lines('/workers') if w['name'] == 'repair' and w['backlog']
     ]
-    return report['issues'] or busy or None
+    return report['issues'] or [note for note in report['notes'] if 'misplaced' in note] or busy or None
 
 
 @mark('ci')

@@ -8,6 +8,9 @@ from client import Client
 from daemon import eventually, expect
 from proxies import Proxy
 
+# What a paused upload of 18 MiB or more has certainly sealed in shards of 2 MiB. The rest can wait to be hashed.
+SEALED_BYTES = 6 << 20
+
 
 class _Relay(Proxy):
     def __init__(self, target, count):
