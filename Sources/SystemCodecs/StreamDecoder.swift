@@ -27,6 +27,8 @@ package final class StreamDecoder {
 
     /// Enough for a dictionary of 128 MiB.
     private static let memoryByteLimit: UInt64 = 130 << 20
+    /// Without this flag, liblzma skips a check that it does not know.
+    private static let tellUnsupportedCheck: UInt32 = 2
 
     /// Whether the data so far ends with a complete stream.
     package private(set) var isAtStreamEnd = false
@@ -37,6 +39,9 @@ package final class StreamDecoder {
     private let code: (Stream) -> Int32
     private let end: End
     private var isOpen = false
+    private var hasEndedStream = false
+    /// As bzip2 does, it ignores what follows the last stream.
+    private var isPastEnd = false
 
     package init(_ format: Format) throws(CodecError) {
         let (library, package) =
@@ -51,7 +56,9 @@ package final class StreamDecoder {
         if format == .xz {
             let start: BeginXZ = try function("lzma_stream_decoder")
             let step: CodeXZ = try function("lzma_code")
-            (begin, code) = ({ start($0, Self.memoryByteLimit, 0) }, { step($0, 0) })
+            (begin, code) = (
+                { start($0, Self.memoryByteLimit, Self.tellUnsupportedCheck) }, { step($0, 0) }
+            )
             end = try function("lzma_end")
         } else {
             let start: BeginBzip2 = try function("BZ2_bzDecompressInit")
@@ -75,6 +82,7 @@ package final class StreamDecoder {
     package func decode(
         _ input: inout UnsafeRawBufferPointer, into output: UnsafeMutableRawBufferPointer
     ) throws(CodecError) -> Int {
+        if isPastEnd { input = UnsafeRawBufferPointer(rebasing: input[input.count...]) }
         if !isOpen {
             guard !input.isEmpty else { return 0 }
             stream.initializeMemory(as: UInt8.self, repeating: 0, count: Field.streamByteCount)
@@ -92,7 +100,15 @@ package final class StreamDecoder {
         case (_, 0), (.xz, 10): break
         case (.xz, 1), (.bzip2, 4):
             end(stream)
-            (isOpen, isAtStreamEnd) = (false, true)
+            (isOpen, isAtStreamEnd, hasEndedStream) = (false, true, true)
+        case (.bzip2, -5) where hasEndedStream:
+            end(stream)
+            (isOpen, isAtStreamEnd, isPastEnd) = (false, true, true)
+        case (.xz, 3), (.xz, 8):
+            let what = status == 3 ? "an integrity check" : "a filter or option"
+            throw CodecError(
+                description: "its xz data has \(what) that the installed liblzma does not support")
+        case (.xz, 5), (.bzip2, -3): throw CodecError(description: "out of memory")
         case (.xz, 6):
             throw CodecError(description: "its xz dictionary exceeds 128 MiB; unpack it with xz -d")
         default: throw CodecError(description: "the \(format) data is corrupt (status \(status))")

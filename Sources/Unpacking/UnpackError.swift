@@ -74,8 +74,9 @@ package enum ForeignFormat: String, CaseIterable, Sendable {
         // pzstd starts with a skippable frame.
         let isSkippable = bytes.dropFirst().starts(with: [0x2A, 0x4D, 0x18]) && bytes[0] >> 4 == 5
         let found = isSkippable ? .zstd : Self.allCases.first { bytes.starts(with: $0.magic) }
-        // A name in a plain tar can begin with BZh, so the magic of the first block decides.
-        guard let found, found != .bzip2 || bytes.dropFirst(4).starts(with: "1AY&SY".utf8) else {
+        // A name in a plain tar can begin with BZh, so the magic of a block or of the end decides.
+        let marks: [[UInt8]] = [Array("1AY&SY".utf8), [0x17, 0x72, 0x45, 0x38, 0x50, 0x90]]
+        guard let found, found != .bzip2 || marks.contains(Array(bytes.dropFirst(4))) else {
             return nil
         }
         self = found

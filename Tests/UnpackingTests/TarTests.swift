@@ -196,6 +196,16 @@ struct TarTests {
         }
     }
 
+    @Test(arguments: [0, 8704])
+    func theIndexOfPixzMayFollow(padding: Int) throws {
+        var random = SeededGenerator(seed: 1)
+        let index: [UInt8] =
+            [0xA6, 0x4C, 0x32, 0x2E, 0xD6, 0x14, 0xAE, 0xDB] + Array(repeating: 7, count: 20_000)
+        let bytes = try raw([], [:]) + TarWriter.end + Array(repeating: 0, count: padding) + index
+        #expect(try read(bytes).count == 1)
+        #expect(try readInPieces(bytes, resumes: true, &random) == read(bytes))
+    }
+
     @Test func impliedDirectoriesAreLimitedWhateverTheRequestSays() throws {
         let chain = String(repeating: "/" + String(repeating: "d", count: 30), count: 1000)
         func tar(_ count: Int) throws -> [UInt8] {

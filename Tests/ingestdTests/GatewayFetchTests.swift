@@ -98,6 +98,7 @@ import Testing
 
     @Test(arguments: [
         ("60", 60), ("Thu, 01 Jan 1970 00:02:00 GMT", 90), ("Thu, 01 Jan 1970 00:00:00 GMT", 0),
+        ("Thursday, 01-Jan-70 00:02:00 GMT", 90), ("Thu Jan  1 00:02:00 1970", 90),
         ("-1", nil), ("soon", nil), ("", nil),
     ])
     func retryAfterIsSecondsOrADate(text: String, seconds: Int?) {

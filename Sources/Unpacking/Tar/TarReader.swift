@@ -11,6 +11,8 @@ package struct TarReader: Equatable, Sendable, Codable {
     /// Two for each stored part of a sparse file.
     static let extentNumberLimit = 2_000_000
     private static let recordByteCount: UInt64 = 10_240
+    /// Begins the index of names that pixz appends.
+    private static let indexMagic: [UInt8] = [0xA6, 0x4C, 0x32, 0x2E, 0xD6, 0x14, 0xAE, 0xDB]
 
     private enum Phase: Equatable, Sendable, Codable {
         case header
@@ -49,6 +51,8 @@ package struct TarReader: Equatable, Sendable, Codable {
     private(set) var tree: TreeCost?
     /// Where the second block of the end marker ends.
     private var markerEnd: UInt64?
+    /// How much of `indexMagic` has followed the archive.
+    private var indexByteCount: Int?
 
     /// Unsafe only in name: the bytes are never written again.
     nonisolated(unsafe) private static let zeros: UnsafeRawBufferPointer = {
@@ -100,15 +104,28 @@ package struct TarReader: Equatable, Sendable, Codable {
         let start = markerEnd ?? 0
         let end = (start + Self.recordByteCount - 1) / Self.recordByteCount * Self.recordByteCount
         while !input.isEmpty {
-            if (start..<end).contains(offset) {
-                guard let block = collect(TarHeader.byteCount, from: &input),
-                    TarHeader(bytes: block).hasValidChecksum
-                else { continue }
+            if let matched = indexByteCount {
+                let expected = Self.indexMagic[matched...]
+                guard input.prefix(expected.count).elementsEqual(expected.prefix(input.count))
+                else {
+                    throw .dataAfterEnd(offset: offset - UInt64(matched))
+                }
+                indexByteCount = matched + min(expected.count, input.count)
+                offset += UInt64(input.take(input.count).count)
+            } else if (start..<end).contains(offset) {
+                guard let block = collect(TarHeader.byteCount, from: &input) else { continue }
+                if block.starts(with: Self.indexMagic) { indexByteCount = Self.indexMagic.count }
+                guard TarHeader(bytes: block).hasValidChecksum else { continue }
                 throw .dataAfterEnd(offset: offset - UInt64(block.count))
+            } else {
+                let isMarker = offset < start
+                var rest = input
+                var zeros = rest.take(isMarker ? Int(start - offset) : input.count)
+                offset += UInt64(input.take(zeros.dropZeros()).count)
+                guard !zeros.isEmpty else { continue }
+                guard !isMarker else { throw .dataAfterEnd(offset: offset) }
+                indexByteCount = 0
             }
-            var zeros = input.take(offset < start ? Int(start - offset) : input.count)
-            offset += UInt64(zeros.dropZeros())
-            guard zeros.isEmpty else { throw .dataAfterEnd(offset: offset) }
         }
     }
 
