@@ -328,8 +328,24 @@ final class StalledReaderHandler: ChannelDuplexHandler, RemovableChannelHandler 
             if closing != nil { close(context, mode) }
             return
         }
-        deadline = context.eventLoop.assumeIsolated().scheduleTask(in: patience) {
-            self.close(context, .all)
+        expire(context, in: patience)
+    }
+
+    /// A write completes only when much of the kernel's buffer is free, which takes a slow reader
+    /// long. So the kernel is asked when it has last sent new data.
+    private func expire(_ context: ChannelHandlerContext, in delay: TimeAmount) {
+        deadline = context.eventLoop.assumeIsolated().scheduleTask(in: delay) {
+            guard let socket = context.channel as? any SocketOptionProvider else {
+                return self.close(context, .all)
+            }
+            socket.getTCPInfo().assumeIsolated().whenComplete { result in
+                // A socket that cannot be examined has failed.
+                guard let info = try? result.get(), info.tcpi_retransmits == 0,
+                    case let idle = TimeAmount.milliseconds(Int64(info.tcpi_last_data_sent)),
+                    idle < self.patience
+                else { return self.close(context, .all) }
+                self.expire(context, in: self.patience - idle)
+            }
         }
     }
 
