@@ -90,7 +90,7 @@ package final class ArchiveInput: ArchiveReader {
 extension WalkOmissions {
     package init(_ totals: UnpackedTotals) {
         self.init()
-        specialPaths = totals.skippedPaths
+        (specialPaths, warnings) = (totals.skippedPaths, totals.warnings)
         unnamedSpecialCount = totals.skippedCount - totals.skippedPaths.count
     }
 }

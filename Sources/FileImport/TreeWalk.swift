@@ -36,6 +36,7 @@ package struct WalkOmissions: Sendable {
     package var clientPaths: [String] = []
     /// For each name in `formatFileNames`, the first hidden entry that has it.
     package var formatPaths: [String: String] = [:]
+    package var warnings = EntryWarnings()
 
     /// The metadata files of Zarr version 2, without which its chunks cannot be read.
     static let formatFileNames: Set = [".zarray", ".zattrs", ".zgroup", ".zmetadata"]
@@ -158,6 +159,7 @@ package final class TreeWalk {
         follows: Bool
     ) throws -> WalkedEntry? {
         let importPath = try ImportPath(components: path + [name])
+        var shown: String { RawPath(bytes: Array(importPath.joined)).description }
         switch status.kind {
         case .directory:
             let directory = try parent.openDirectory(location, followingLinks: follows)
@@ -167,9 +169,15 @@ package final class TreeWalk {
             path.append(name)
             return WalkedEntry(path: importPath, content: .directory, status: status)
         case .file:
+            if input.preservesMode {
+                omissions.warnings.note(fileMode: status.permissions, at: shown)
+            }
             return try visit(try parent.openFile(location, followingLinks: follows), importPath)
         case .symbolicLink:
             let target = try parent.loadLinkTarget(location)
+            if EntryWarnings.leavesTree(target, depth: path.count) {
+                omissions.warnings.outwardLinks.add(shown)
+            }
             return WalkedEntry(path: importPath, content: .symlink(target: target), status: status)
         case .other:
             return nil

@@ -30,6 +30,7 @@ final class ImportWorker: BackgroundWorker {
 
     private static let tick = Duration.milliseconds(250)
     private static let ticksPerReport = 20
+    private static let ticksPerThrottleReport = 8
     private static let pollInterval = Duration.seconds(2)
     private static let idleInterval = Duration.seconds(3600)
     private static let mountTimeout = Duration.seconds(10)
@@ -221,6 +222,7 @@ final class ImportWorker: BackgroundWorker {
         async throws
     {
         var (reported, missCount, id) = (ImportCount(), 0, given.job.id)
+        var throttle: String?
         for tick in 1... {
             try await Task.sleep(for: Self.tick)
             let job = try await environment.driver.read { [id] in $0.importJob(id) }
@@ -231,6 +233,10 @@ final class ImportWorker: BackgroundWorker {
                 continue
             }
             limit(meter, to: given.parameters, of: job)
+            if tick % Self.ticksPerThrottleReport == 0, meter.throttle != throttle {
+                throttle = meter.throttle
+                await report(throttle: throttle, of: id, lease: lease.id)
+            }
             guard tick % Self.ticksPerReport == 0 else { continue }
             do {
                 _ = try await AuthorizedImport(job, in: environment)
@@ -243,6 +249,15 @@ final class ImportWorker: BackgroundWorker {
             // It is only displayed, and the task itself notices an unreachable log.
             try? await environment.perform(.progress(id, lease: lease.id, progress))
         }
+    }
+
+    /// It is only displayed, and the task itself notices an unreachable log.
+    private func report(throttle: String?, of id: String, lease: UploadID) async {
+        guard (try? await environment.driver.read { $0.clusterVersion >= 6 }) == true else {
+            return
+        }
+        let reason = throttle.map { Self.shortened("the source is throttling requests: \($0)") }
+        try? await environment.perform(.throttled(id, lease: lease, reason: reason))
     }
 
     private func limit(_ meter: TransferMeter, to parameters: ImportParameters, of job: ImportJob) {

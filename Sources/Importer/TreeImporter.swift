@@ -66,6 +66,10 @@ package struct TreeImporter {
         precondition(openFile == nil, "the last file is not ended")
         try makeRoom(for: path, kind: .file)
         let stored = options.storedMetadata(of: .file, source: metadata)
+        if options.preserveMode, stored.mode == nil {
+            members?.totals.warnings.note(
+                fileMode: metadata.mode, at: String(decoding: path.joined, as: UTF8.self))
+        }
         openFile = OpenFile(path: path, metadata: stored)
         emitter.owner = path.joined
         switch options.layout {
@@ -186,6 +190,9 @@ package struct TreeImporter {
         }
         precondition(openFile == nil, "the last file is not ended")
         try makeRoom(for: path, kind: .symlink)
+        if let members, EntryWarnings.leavesTree(target, depth: path.components.count) {
+            members.totals.warnings.outwardLinks.add(String(decoding: path.joined, as: UTF8.self))
+        }
         emitter.owner = path.joined
         let message = UnixFSEncoding.symlinkMessage(
             target: target, metadata: options.storedMetadata(of: .symlink, source: metadata))

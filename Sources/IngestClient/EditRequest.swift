@@ -8,6 +8,8 @@ package struct EditRequest: Sendable {
     package var isDryRun = false
     /// See `EditParameters.skipsLost`.
     package var skipsLost = false
+    /// See `EditParameters.isNewVersion`.
+    package var isNewVersion = false
     package var profile: ImportProfile?
     package var version = VersionParameters()
 
@@ -82,6 +84,7 @@ package struct EditRequest: Sendable {
         parameters.draft = draft
         parameters.isDryRun = isDryRun
         parameters.skipsLost = skipsLost && operation == .commit
+        parameters.isNewVersion = isNewVersion && operation == .commit
         parameters.profile = profile
         parameters.version = version
         let key = "\(UInt64.random(in: 0...UInt64.max))-\(UInt64.random(in: 0...UInt64.max))"

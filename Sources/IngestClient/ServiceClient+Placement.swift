@@ -23,6 +23,14 @@ extension ServiceClient {
         }
     }
 
+    package func shardTable(ofDraft draft: String, of dataset: DatasetAddress) async throws
+        -> ShardTable
+    {
+        try await requiringSupport {
+            try await get(APIPath.draftShards, Self.items(draft, of: dataset))
+        }
+    }
+
     /// The shards of a root with the given numbers.
     package func shardTable(_ root: CID, numbers: ClosedRange<Int>) async throws -> ShardTable {
         try await get(

@@ -19,7 +19,8 @@ extension Command {
         case .addToken(let token) where token.scopes.contains(.import): 4
         case .attributed, .noteRecoveryFinish: 4
         case .addToken(let token) where !token.label.isEmpty: 4
-        case .openUpload(_, let options) where options.compresses: 4
+        case .openUpload(_, let options) where options.compresses:
+            max(4, options.request?.requiredVersion ?? 4)
         case .confirmLayout: 3
         case .catalog(let command): command.requiredVersion
         case .openUpload(_, let options) where options.request != nil || !options.sources.isEmpty:

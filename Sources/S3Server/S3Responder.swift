@@ -15,6 +15,7 @@ package struct S3Responder: HTTPResponder {
         var operation: S3Operation?
         var actor: AuditActor
         var formPath: String?
+        let served = ServedVersion()
     }
 
     let store: BucketStore
@@ -38,6 +39,7 @@ package struct S3Responder: HTTPResponder {
             response = .xml(failure.document(requestID: id), status: failure.code.status)
         }
         response["x-amz-request-id"] = id
+        record.served.describe(in: &response)
         return services.finish(
             response, to: http, context: context, label: record.operation.map { "s3:" + $0.name },
             path: record.formPath, by: record.actor, id: id, start: start)
@@ -65,7 +67,8 @@ package struct S3Responder: HTTPResponder {
         let call = S3Call(
             request: request, id: id, token: token, chain: chain, http: http,
             context: context, store: store,
-            bucketURL: settings.origin(ofHost: authority) + addressed.path(of: []))
+            bucketURL: settings.origin(ofHost: authority) + addressed.path(of: []),
+            served: record.served)
         if request.operation.isRead { return try await run(call, upload: upload) }
         return try await record.actor.serve { try await run(call, upload: upload) }
     }

@@ -40,12 +40,26 @@ struct ShardsCommand: AsyncParsableCommand {
         @Flag(help: "Draw one symbol per shard, showing its replication state.")
         var map = false
 
+        @Option(help: "List the shards of this draft of the dataset.")
+        var draft: String?
+
         @OptionGroup var rootOptions: RootOptions
 
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
+        func validate() throws {
+            if draft != nil, root == nil || map {
+                throw ValidationError(
+                    "--draft needs a dataset name, and cannot be combined with --map")
+            }
+        }
+
         func run() async throws {
             try await service.withClient { client in
+                if let draft, let root {
+                    let dataset = DatasetAddress(root.description, owner: rootOptions.owner)
+                    return try print(await client.shardTable(ofDraft: draft, of: dataset))
+                }
                 var name = root?.description
                 if let root, root.bytes.contains(UInt8(ascii: "/")) {
                     let path = try await ContentPath(root, owner: rootOptions.owner, client)
@@ -182,6 +196,10 @@ struct ShardsCommand: AsyncParsableCommand {
                 try Console.shared.printLine("the reasons are not available: \(error)")
             }
             try Self.table(of: why).print()
+            for holder in why.holders ?? [] {
+                guard let number = holder.fragment, let file = holder.file else { continue }
+                try Console.shared.printLine("fragment #\(number) is the file shards/\(file).*.car")
+            }
             if let erasure = why.erasure {
                 try ShardsCommand.print(erasure: erasure, why.toleratedFailures)
             }

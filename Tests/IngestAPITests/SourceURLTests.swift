@@ -20,7 +20,7 @@ struct SourceURLTests {
 
     @Test(arguments: [
         "", "/mnt/share", "ftp://h/x", "file://mnt/x", "file:///a%2Fb", "file:///a%00", "s3://",
-        "s3://key:secret@b/", "s3://b/a/../c", "s3://b/a//c", "s3://../b", "http://h:0/",
+        "s3://key:secret@b/", "s3://b/a/../c", "s3://b//c", "s3://../b", "http://h:0/",
         "http://h:x/",
         "http://h\\@/", "http://h/a/..%2Fb", "http://h/a/..%5Cb", "http://h/a/..;/b",
         "http://h/%zz",

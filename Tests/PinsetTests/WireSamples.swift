@@ -96,6 +96,12 @@ enum WireSamples {
             ("lease-releaseReservations", .lease(.releaseReservations(id))),
             ("lease-fence", .lease(.fence(id, reason: "lost"))),
             ("lease-discard", .lease(.discard(id, reason: "late", waitingSince: time))),
+            ("redate", .catalog(.redate(DatasetID(rawValue: 1), paths: [[], [0x61]], at: nil))),
+            (
+                "redate-discard",
+                .catalog(.redate(DatasetID(rawValue: 1), paths: [], at: .discard(sequence: 2)))
+            ),
+            ("import-throttled", .catalog(.importing(.throttled("job", lease: id, reason: "429")))),
         ]
     }
 

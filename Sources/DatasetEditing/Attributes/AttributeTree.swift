@@ -47,6 +47,17 @@ package struct AttributeTree: AttributeSource {
         return PathRecord(time: resolved(since))
     }
 
+    /// The stored row of exactly this path, if it has attributes.
+    package func attributedRow(at path: EditPath) async throws -> PathChange? {
+        guard hasAttributes, let root, recent.time(at: path) == nil,
+            let row = try await reader.change(at: path, inRun: root), !row.attributes.isEmpty
+        else { return nil }
+        return row
+    }
+
+    /// The paths that have a recent time.
+    package var recentPaths: [EditPath] { recent.rows.map(\.path) }
+
     /// The time that a stored one stands for.
     package func resolved(_ time: Int64) -> Int64 {
         time <= PathChange.versionDate || time > latestTime ? date : time
@@ -56,12 +67,8 @@ package struct AttributeTree: AttributeSource {
     package func rows(copying from: EditPath, to: EditPath, at time: Int64) -> any ChangeSource {
         guard hasAttributes, let root else { return ChangeBatch().source }
         return MappedChanges(reader.changes(below: from, inRuns: [root])) { row in
-            let moved = EditPath(key: to.key + row.path.key.dropFirst(from.key.count))
             // A path that exceeds the limits is in no version.
-            guard from == to || (try? EditPath(components: moved.components)) != nil else {
-                return nil
-            }
-            return row.copiedRow(to: moved, at: time)
+            row.path.moved(from: from, to: to).flatMap { row.copiedRow(to: $0, at: time) }
         }
     }
 

@@ -68,6 +68,12 @@ package struct EditPath: Hashable, Comparable, Sendable, CustomStringConvertible
         left.key.precedes(right.key)
     }
 
+    /// This path after one that contains it has moved; `nil` if it then exceeds the limits.
+    package func moved(from: EditPath, to: EditPath) -> EditPath? {
+        let moved = EditPath(key: to.key + key.dropFirst(from.key.count))
+        return from == to ? moved : try? EditPath(components: moved.components)
+    }
+
     /// Appends a name without validating it.
     func child(_ name: [UInt8]) -> EditPath { EditPath(key: key + [0] + name) }
 

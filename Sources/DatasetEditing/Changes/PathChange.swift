@@ -47,11 +47,11 @@ package struct PathChange: Equatable, Sendable {
     }
 
     /// The file or symlink that it sets.
-    var file: TreeEntry? {
+    package var file: TreeEntry? {
         if case .put(let entry) = action, !entry.isDirectory { entry } else { nil }
     }
 
-    var isAmendment: Bool { if case .amend = action { true } else { false } }
+    package var isAmendment: Bool { if case .amend = action { true } else { false } }
 
     /// For an amendment, the change that sets its entry with the new attributes.
     ///
@@ -61,11 +61,17 @@ package struct PathChange: Equatable, Sendable {
         let file = entry?.isDirectory == false ? entry : nil
         guard action == .amend(file?.cid) else { return nil }
         return PathChange(
-            path, file.map { .put($0) } ?? .directory(nil), time: time, attributes: attributes)
+            path, file.map { .put($0) } ?? .directory(nil), time: time,
+            attributes: amendedAttributes)
+    }
+
+    /// Never empty for a file, which would then inherit the attributes that the amendment removes.
+    private var amendedAttributes: [String: String] {
+        attributes.isEmpty && action != .amend(nil) ? [PathRecord.clearedKey: ""] : attributes
     }
 
     /// Whether it hides everything older at and below its path.
-    var clears: Bool { replaces || action == .remove || file != nil }
+    package var clears: Bool { replaces || action == .remove || file != nil }
 
     /// The single change that has the effect of `older` followed by this one.
     func following(_ older: PathChange?) -> PathChange {
@@ -91,7 +97,7 @@ package struct PathChange: Equatable, Sendable {
         case .put, .directory, .remove, .removeIfEmpty: return older
         }
         var amended = older
-        (amended.time, amended.attributes) = (time, attributes)
+        (amended.time, amended.attributes) = (time, amendedAttributes)
         return amended
     }
 

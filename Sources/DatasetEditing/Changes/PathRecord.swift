@@ -9,6 +9,8 @@ package struct PathRecord: Equatable, Sendable {
     package static let tagsKey = "t"
     /// The attribute that identifies the source of an imported file.
     package static let stampKey = "i"
+    /// Marks a file whose attributes were all removed.
+    static let clearedKey = "n"
 
     /// Milliseconds since 1970.
     package var time: Int64
@@ -18,15 +20,25 @@ package struct PathRecord: Equatable, Sendable {
         self.time = time
         self.attributes = attributes
     }
+
+    /// For the same content with another mode or time, which the next import has to compare again.
+    package func attributes(movedFrom old: TreeEntry, to new: TreeEntry) -> [String: String] {
+        attributes.filter { $0.key != Self.stampKey || old.cid == new.cid }
+    }
 }
 
 /// The records of the paths of one version.
 package protocol AttributeSource: Sendable {
+    /// False if it has only times.
+    var hasAttributes: Bool { get }
+
     /// - Parameter file: The content at the path; `nil` for a directory.
     func record(at path: EditPath, file: CID?) async throws -> PathRecord
 }
 
 /// A record is the source in which every path has that record.
 extension PathRecord: AttributeSource {
+    package var hasAttributes: Bool { !attributes.isEmpty }
+
     package func record(at path: EditPath, file: CID?) -> PathRecord { self }
 }

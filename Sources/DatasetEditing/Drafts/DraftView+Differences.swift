@@ -11,6 +11,8 @@ package struct Difference: Equatable, Sendable {
     package let kind: EntryKind
     /// The new file or symlink, or the entry that is removed.
     package let entry: TreeEntry?
+    /// The content is the same, and only the S3 attributes have changed.
+    package var isAmendment = false
 }
 
 extension DraftView {
@@ -71,6 +73,19 @@ extension DraftView {
         return ChangeMerge(sources + [staged.source])
     }
 
+    private func amendment(of old: TreeEntry?, at path: EditPath) async throws -> [Difference] {
+        guard let old, let entry = try await entry(at: path) else { return [] }
+        let before = try await attributes?.record(at: path, file: old.isDirectory ? nil : old.cid)
+        let after = try await record(of: entry)
+        guard
+            AttributeMerge.shown(before?.attributes ?? [:])
+                != AttributeMerge.shown(after.attributes)
+        else { return [] }
+        return [
+            Difference(path: path, status: .changed, kind: old.kind, entry: old, isAmendment: true)
+        ]
+    }
+
     private func differences(of change: PathChange, from old: TreeEntry?) async throws
         -> [Difference]
     {
@@ -80,7 +95,7 @@ extension DraftView {
         }
         switch change.action {
         case .put(let new):
-            guard old?.cid != new.cid else { return [] }
+            guard old?.cid != new.cid else { return try await amendment(of: old, at: path) }
             let isReplaced = old?.isDirectory == false
             return (isReplaced ? [] : removal ?? []) + [
                 Difference(
@@ -93,7 +108,7 @@ extension DraftView {
             }
             guard let metadata, metadata != node.metadata else { return [] }
             return [Difference(path: path, status: .changed, kind: .directory, entry: nil)]
-        case .amend: return []
+        case .amend: return try await amendment(of: old, at: path)
         case .remove, .removeIfEmpty, .prune:
             guard let removal else { return [] }
             if change.clears { return removal }

@@ -21,6 +21,8 @@ package struct DraftView: Sendable {
     package var attributes: (any AttributeSource)?
     /// When the draft was last written. A change that is dated much later came from a fast clock.
     package var updatedAt = Int64.max
+    /// When a path last returned to earlier content. Its time is never before that.
+    package var revertedAt: @Sendable (EditPath) -> Int64? = { _ in nil }
     /// Changes that are newer than the runs and not stored yet.
     package private(set) var staged = ChangeBatch()
     /// Is replaced whenever the view changes.
@@ -51,17 +53,49 @@ package struct DraftView: Sendable {
 
     /// The time and attributes of an entry: those of its change, or else the version's.
     package func record(of entry: ViewEntry) async throws -> PathRecord {
-        let isDirectory = entry.kind == .directory
+        var record = try await storedRecord(of: entry)
+        record.time = max(record.time, revertedAt(entry.path) ?? .min)
+        return record
+    }
+
+    private func storedRecord(of entry: ViewEntry) async throws -> PathRecord {
+        let file = entry.kind == .directory ? nil : entry.entry
         let written = (entry.amendment ?? entry.change).map {
             let isAhead = $0.time > updatedAt.saturating(PathRecord.clockTolerance)
             return PathRecord(time: isAhead ? updatedAt : $0.time, attributes: $0.attributes)
         }
-        if let written, !isDirectory || !written.attributes.isEmpty { return written }
+        if var written, let file, entry.change != nil {
+            if entry.amendment == nil, written.attributes.isEmpty {
+                written.attributes = try await attributes(ofSameContentAs: file, at: entry.path)
+            }
+            return written
+        }
+        if let written, file == nil, !written.attributes.isEmpty { return written }
         var committed =
-            try await attributes?.record(at: entry.path, file: isDirectory ? nil : entry.entry?.cid)
-            ?? PathRecord(time: 0)
-        if isDirectory, !entry.isInherited { committed.attributes = [:] }
+            try await attributes?.record(at: entry.path, file: file?.cid) ?? PathRecord(time: 0)
+        if let written, file != nil {
+            // The file may have been replaced and restored since its amendment.
+            return PathRecord(
+                time: max(written.time, committed.time), attributes: written.attributes)
+        }
+        if file == nil, !entry.isInherited { committed.attributes = [:] }
         return committed.attributes.isEmpty ? written ?? committed : committed
+    }
+
+    /// A write that brings no attributes keeps those of the content.
+    private func attributes(ofSameContentAs file: TreeEntry, at path: EditPath) async throws
+        -> [String: String]
+    {
+        guard let root, let attributes, attributes.hasAttributes else { return [:] }
+        do {
+            guard let old = try await reader.entry(at: path, in: root),
+                try await reader.isSameContent(file, as: old, in: reader)
+            else { return [:] }
+            return try await attributes.record(at: path, file: old.cid)
+                .attributes(movedFrom: old, to: file)
+        } catch  where reader.isLoss(error) {
+            return [:]
+        }
     }
 
     /// Checks changes and adds them to `staged`, either all or none.

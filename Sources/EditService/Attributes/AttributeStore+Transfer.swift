@@ -49,26 +49,38 @@ extension AttributeStore {
         let own = isAmended ? version.currentAttributes : version.version?.attributes
         let other = base?.version?.attributes
         try await emit(frame((own ?? VersionAttributes(id: .random())).header))
-        guard let root = own?.tree?.root else { return }
-        let content = try await blocks.open(root) { state in
-            var seen: Set<UploadID> = []
-            return [own, other].compactMap { $0?.id }.flatMap(state.indexedLayers(of:))
-                .filter { seen.insert($0.id).inserted }
-        }
-        var rows = RowDifference(
-            of: root, from: other?.tree?.root,
-            reader: TreeReader(Blocks(content: content), cache: cache))
+        guard own?.tree != nil else { return }
+        var rows = try await difference(of: own, from: other)
         while let leaf = try await RunNode.leaf(taking: &rows) { try await emit(frame(leaf)) }
+    }
+
+    func difference(of own: VersionAttributes?, from other: VersionAttributes?) async throws
+        -> RowDifference
+    {
+        var source = Blocks()
+        if let root = own?.tree?.root ?? other?.tree?.root {
+            source.content = try await blocks.open(root) { state in
+                var seen: Set<UploadID> = []
+                return [own, other].compactMap { $0?.id }.flatMap(state.indexedLayers(of:))
+                    .filter { seen.insert($0.id).inserted }
+            }
+        }
+        return RowDifference(
+            of: own?.tree?.root, from: other?.tree?.root, reader: TreeReader(source, cache: cache))
     }
 
     /// - Parameters:
     ///   - base: Has the attributes that the sender's base has.
     ///   - amendedAt: Makes them the amended attributes of the newest version, with this time.
+    ///   - merges: Keeps the amendments that were made here. An amendment's base is then the version
+    ///     itself, or none.
     ///   - read: Returns the next bytes of the stream, or `nil` at its end.
+    /// - Returns: The result of a merge.
+    @discardableResult
     package func receive(
-        into version: Claim, base: Claim?, amendedAt: LogTime? = nil, quotaByteCount: Int?,
-        from read: @escaping () async throws -> [UInt8]?
-    ) async throws {
+        into version: Claim, base: Claim?, amendedAt: LogTime? = nil, merges: Bool = false,
+        quotaByteCount: Int?, from read: @escaping () async throws -> [UInt8]?
+    ) async throws -> AttributeMergeDocument? {
         guard amendedAt != nil || version.version?.attributes?.isProvisional == true else {
             throw AttributeTransferError.notProvisional(reference: version.reference)
         }
@@ -84,6 +96,14 @@ extension AttributeStore {
         let old = root == nil ? nil : base?.version?.attributes
         var destination = try await destination(of: version)
         destination.quotaByteCount = quotaByteCount
+        if merges, let amendedAt {
+            guard base == nil || base?.id == version.id else {
+                throw AttributeTransferError.differentBase
+            }
+            return try await merge(
+                frames, isRelative: old != nil, into: version, amendedAt: amendedAt, in: destination
+            )
+        }
         var prepared = PreparedAttributes(change: AttributeChange(attributes, basis: old?.id))
         if root != nil, root == old?.tree?.root {
             prepared.change.attributes?.tree = old?.tree
@@ -104,6 +124,7 @@ extension AttributeStore {
             )
         }
         try await peer.recorder.record(version.root)
+        return merges ? try await carryAmendments(into: version.id, in: destination) : nil
     }
 
     /// `@unchecked Sendable`: one task reads it.

@@ -30,6 +30,8 @@ package struct NewVersion {
     /// A version with the same root, whose attributes are restored.
     package var original: Claim?
     var copy: Copy?
+    /// The edit leaves the root as it is, and makes no version.
+    var isAmendment = false
     /// Returns the changes of the draft that is committed.
     var committed: (() -> any ChangeSource)?
 
@@ -65,14 +67,16 @@ extension AttributeStore {
     ///
     /// An edit is refused if attributes are lost, because their disk may return. An add, which may
     /// have taken hours, begins without them.
+    ///
+    /// - Parameter commit: Receives `nil` for an edit that changes neither the root nor an attribute.
     package func adding<Result>(
-        _ given: NewVersion, commit: (AttributeChange) async throws -> Result
+        _ given: NewVersion, commit: (AttributeChange?) async throws -> Result
     ) async throws -> Result {
         var version = given
         version.previous = try await migrated(given.previous)
         version.original = try await migrated(given.original)
         if let source = try await migrated(given.copy?.version) { version.copy?.version = source }
-        let prepared: PreparedAttributes
+        let prepared: PreparedAttributes?
         do {
             prepared = try await derive(version, without: [])
         } catch  where error.isDamage {
@@ -89,6 +93,7 @@ extension AttributeStore {
                 metadata: ["dataset": "\(version.destination.name)", "error": "\(error)"])
             prepared = try await derive(version, without: lost)
         }
+        guard let prepared else { return try await commit(nil) }
         return try await prepared.ending(commit)
     }
 
@@ -137,6 +142,7 @@ extension AttributeStore {
             to: Base(attributes: attributes, tree: tree(attributes, of: version)),
             at: LogTime.wallClock().milliseconds, in: destination(of: newest))
         try await prepared.ending {
+            try await keepTimes(of: newest, returningTo: version)
             _ = try await peer.driver.settle(.catalog(.amendAttributes(newest.id, $0)))
         }
         try await peer.recorder.record(newest.root)
@@ -161,7 +167,7 @@ extension AttributeStore {
     }
 
     private func derive(_ version: NewVersion, without lost: Set<UploadID>) async throws
-        -> PreparedAttributes
+        -> PreparedAttributes?
     {
         let request = version.destination.options.request
         let time = min(request?.createdAt ?? .wallClock(), .wallClock()).milliseconds
@@ -177,15 +183,25 @@ extension AttributeStore {
             // Only versions of one dataset share nodes.
             let isRollback = version.original?.version?.dataset == claim.version?.dataset
             base = isRollback ? original : try await open(claim.currentAttributes, of: claim)
+            if isRollback, let earlier = version.original {
+                try await keepTimes(of: claim, returningTo: earlier)
+            }
         }
-        var paths: (any ChangeSource)?
-        if let previous = version.previous, let hasAttributes = base?.tree.hasAttributes {
-            let blocks = Blocks(content: version.content, memory: version.nodes)
+        let reader = TreeReader(
+            Blocks(content: version.content, memory: version.nodes), cache: cache)
+        var (paths, inherited): ((any ChangeSource)?, InheritedAttributes?) = (nil, nil)
+        if let previous = version.previous, let tree = base?.tree {
+            let old = try await content(of: previous, toleratesDamage: !tree.hasAttributes)
             paths = try await ChangedPaths(
-                of: version.root, in: TreeReader(blocks, cache: cache), since: previous.root,
-                in: content(of: previous, toleratesDamage: !hasAttributes),
-                keepsDirectories: hasAttributes)
+                of: version.root, in: reader, since: previous.root, in: old,
+                keepsDirectories: tree.hasAttributes)
+            if request?.createdAt != nil {
+                try await redateChanges(to: version.root, in: reader, since: previous)
+            }
+            inherited = InheritedAttributes(
+                tree: tree, old: old, new: reader, root: version.root, time: time)
         }
+        if paths == nil || original != nil { inherited = nil }
         if paths == nil { base = nil }
         if let tree = original?.tree {
             let rows: @Sendable (EditPath) -> any ChangeSource = {
@@ -202,18 +218,18 @@ extension AttributeStore {
             }
         }
         if let changes = version.committed?() {
-            let content = TreeReader(
-                Blocks(content: version.content, memory: version.nodes), cache: cache)
-            var resolved = Self.resolvingAmendments(in: changes, of: version.root, content)
-            if request?.draft?.hasPrefix(DraftID.importPrefix) == true, let tree = base?.tree,
-                tree.hasAttributes
-            {
-                resolved = Self.keepingAttributes(of: tree, in: resolved)
+            var resolved = Self.resolvingAmendments(
+                in: changes, of: version.root, reader, over: base?.tree)
+            if request?.draft?.hasPrefix(DraftID.importPrefix) == true, let inherited {
+                resolved = inherited.merging(import: resolved)
             }
             sources.append(Self.rows(committing: resolved, of: request?.draft, at: time))
         }
+        let merged = ChangeMerge(sources)
+        let rows = try await (inherited?.completing(merged) ?? merged).nonEmpty()
+        if rows == nil, version.isAmendment { return nil }
         var prepared = try await apply(
-            ChangeMerge(sources), to: base, at: time, in: version.destination)
+            rows ?? ChangeBatch().source, to: base, at: time, in: version.destination)
         if request?.number != nil { prepared.change.attributes?.isProvisional = true }
         if base == nil, request?.number == nil, prepared.change.attributes?.tree == nil {
             prepared.change.attributes = nil
@@ -227,33 +243,15 @@ extension AttributeStore {
 
     /// Drops the amendments for content that the new version does not have.
     private static func resolvingAmendments(
-        in changes: any ChangeSource, of root: CID, _ content: TreeReader
-    )
-        -> any ChangeSource
-    {
+        in changes: any ChangeSource, of root: CID, _ content: TreeReader, over base: AttributeTree?
+    ) -> any ChangeSource {
         MappedChanges(changes) { change in
-            guard case .amend = change.action else { return change }
-            return try await content.entry(at: change.path, in: root).flatMap {
-                change.applied(to: $0)
+            guard case .amend(let file) = change.action else { return change }
+            var row = try await content.entry(at: change.path, in: root).flatMap(change.applied)
+            if file != nil, let committed = try await base?.record(at: change.path, file: file) {
+                row?.time = max(change.time, committed.time)
             }
-        }
-    }
-
-    /// A file that an import has fetched again keeps its attributes if it has not changed. A source
-    /// with attributes of its own replaces them, but the tags only if it has some.
-    private static func keepingAttributes(of tree: AttributeTree, in changes: any ChangeSource)
-        -> any ChangeSource
-    {
-        MappedChanges(changes) { change in
-            let key = PathRecord.tagsKey
-            guard case .put(let file) = change.action, !change.attributes.isEmpty,
-                change.attributes[key] == nil
-            else { return change }
-            let hasOwn = change.attributes.keys.contains { $0 != PathRecord.stampKey }
-            let kept = try await tree.record(at: change.path, file: file.cid).attributes
-            var merged = change
-            merged.attributes.merge(kept.filter { !hasOwn || $0.key == key }) { new, _ in new }
-            return merged
+            return row
         }
     }
 
@@ -263,8 +261,12 @@ extension AttributeStore {
     )
         -> any ChangeSource
     {
-        MappedChanges(changes) { change in
-            guard draft == objectDraft else { return change.copiedRow(to: change.path, at: time) }
+        let isImport = draft?.hasPrefix(DraftID.importPrefix) == true
+        return MappedChanges(changes) { change in
+            // The bucket of any draft can delete a directory's own key.
+            guard draft == objectDraft || change.action == .removeIfEmpty && !isImport else {
+                return change.copiedRow(to: change.path, at: time)
+            }
             var row = change.committedRow
             if change.time > time + PathRecord.clockTolerance { row?.time = time }
             return row

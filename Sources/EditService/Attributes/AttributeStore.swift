@@ -10,7 +10,7 @@ import ShardReading
 /// Reads and writes the attributes and change times of versions (RFC 0033).
 package struct AttributeStore: Sendable {
     /// The draft that S3 writes to. Its changes keep their times when they are committed.
-    package static let objectDraft = "s3"
+    package static let objectDraft = DraftID.objects
 
     static let attemptLimit = 3
 

@@ -88,6 +88,8 @@ package struct AttributeTable: AttributeSource {
         if progress.time <= latestTime { since = progress.time }
     }
 
+    package var hasAttributes: Bool { true }
+
     package func record(at path: EditPath, file: CID?) async throws -> PathRecord {
         var (write, changed) = (PathChange?.none, Int64?.none)
         if let file {

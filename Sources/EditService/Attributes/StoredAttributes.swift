@@ -43,6 +43,8 @@ final class StoredAttributes: AttributeSource {
         self.store = store
     }
 
+    var hasAttributes: Bool { basis.table != nil || basis.attributes?.tree?.hasAttributes == true }
+
     func record(at path: EditPath, file: CID?) async throws -> PathRecord {
         do {
             return try await source().record(at: path, file: file)

@@ -103,6 +103,9 @@ package final class DraftReader: Sendable {
         var view = DraftView(root: basis.root, runs: runs, reader: reader)
         view.attributes = basis.attributes.map { StoredAttributes($0, in: attributes) }
         if let draft = basis.draft { view.updatedAt = draft.updatedAt.milliseconds }
+        if basis.root != nil, let floors = basis.dataset?.reversions.floors {
+            view.revertedAt = { floors.time(at: $0.joined)?.milliseconds }
+        }
         return DraftSnapshot(basis: basis, view: view, content: content)
     }
 }

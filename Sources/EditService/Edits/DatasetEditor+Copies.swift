@@ -14,8 +14,8 @@ package struct CopySource: Sendable {
     let content: DatasetReader
     /// The version whose layout has the blocks; `nil` if `root` is only a part of a pinned root.
     let claim: Claim?
-    /// The claim is the newest version of its dataset.
-    let isNewest: Bool
+    /// The source is the dataset and not one version, so it has the amended attributes.
+    let isLive: Bool
     /// Recorded for the version, or inferred.
     package let cidOptions: String?
 
@@ -48,12 +48,9 @@ extension DatasetEditor {
         }
         var options = claim?.version?.cidOptions
         if options == nil { options = try await inferCIDOptions(of: root, in: content) }
-        let isNewest = try await peer.driver.read { state in
-            claim?.version.map { state.version(.latest, of: $0.dataset)?.id == claim?.id } == true
-        }
         return CopySource(
             root: root, path: path, entry: entry, content: content, claim: claim,
-            isNewest: isNewest,
+            isLive: found.isLive,
             cidOptions: options
         )
     }
@@ -82,7 +79,7 @@ extension DatasetEditor {
         let entry = try await tree.counting(source.entry)
         var edit = TreeEdit(operation: .put(entry, at: path))
         edit.copy = source.claim.map {
-            NewVersion.Copy(version: $0, isCurrent: source.isNewest, from: source.path, to: path)
+            NewVersion.Copy(version: $0, isCurrent: source.isLive, from: source.path, to: path)
         }
         if mode.isDryRun {
             edit.source = source.content
@@ -113,7 +110,7 @@ extension DatasetEditor {
         var view = DraftView(
             root: source.root, runs: [], reader: drafts.reader.tree(source.content))
         let basis = try await peer.driver.read {
-            AttributeBasis(claim, isCurrent: source.isNewest, in: $0)
+            AttributeBasis(claim, isCurrent: source.isLive, in: $0)
         }
         view.attributes = StoredAttributes(basis, in: drafts.reader.attributes)
         return view

@@ -62,6 +62,36 @@ extension DatasetEditor {
         throw DatasetEditError.sourceChanged(from)
     }
 
+    /// Lets the tags and headers that wait in drafts follow their files through a move of the version.
+    ///
+    /// An amendment applies only where its content is, so the copies take effect with the move.
+    func copyPendingAmendments(_ from: EditPath, to: EditPath, in destination: EditDestination)
+        async throws
+    {
+        let pending = try await peer.driver.read { state in
+            state.dataset(writtenWith: destination.options).map { state.userDrafts(of: $0.id) }
+                ?? []
+        }
+        let time = Self.now
+        for draft in pending where from != to {
+            var target = destination.inInternalDraft(draft.id.name)
+            target.options.request?.cidOptions = draft.cidOptions
+            try await drafts.reader.read(DraftAddress(target), linearizable: false) { snapshot in
+                let view = snapshot.view
+                let moved: @Sendable () -> any ChangeSource = {
+                    MappedChanges(view.reader.changes(below: from, inRuns: view.runs)) { change in
+                        guard change.isAmendment, let path = change.path.moved(from: from, to: to)
+                        else { return nil }
+                        return PathChange(
+                            path, change.action, time: time, attributes: change.attributes)
+                    }
+                }
+                guard try await moved().nonEmpty() != nil else { return }
+                try await drafts.writer.write(DraftRequest(.stream(moved)), to: target)
+            }
+        }
+    }
+
     /// Runs a write with a new payload. The payload's upload records the result of a request with
     /// a key, even if it has no block.
     ///

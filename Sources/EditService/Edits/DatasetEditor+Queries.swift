@@ -66,6 +66,7 @@ extension DatasetEditor {
             if kind != .removed, difference.kind != .directory, let entry = difference.entry {
                 (change.cid, change.size) = (entry.cid.description, entry.fileByteCount)
             }
+            if difference.isAmendment { change.isAmendment = true }
             page.changes.append(change)
         }
         if found.count >= limit, let last = found.last {

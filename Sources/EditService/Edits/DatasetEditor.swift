@@ -97,9 +97,19 @@ package final class DatasetEditor: Sendable {
     package func move(
         _ from: EditPath, to: EditPath, in destination: EditDestination, _ mode: Mode = .apply
     ) async throws -> EditOutcome {
-        destination.draft == nil
-            ? try await apply(TreeEdit(operation: .move(from: from, to: to)), to: destination, mode)
-            : try await moveInDraft(from, to: to, in: destination, mode)
+        guard destination.draft == nil else {
+            return try await moveInDraft(from, to: to, in: destination, mode)
+        }
+        if !mode.isDryRun { try await copyPendingAmendments(from, to: to, in: destination) }
+        return try await apply(
+            TreeEdit(operation: .move(from: from, to: to)), to: destination, mode)
+    }
+
+    /// Makes a version of what the dataset shows, which has the root of the newest one.
+    package func versionAmendment(_ destination: EditDestination, _ mode: Mode) async throws
+        -> EditOutcome
+    {
+        try await apply(TreeEdit(operation: .remove([])), to: destination, mode)
     }
 
     /// Makes a version from the writes that the destination's draft has now. Later ones stay in it.
@@ -234,7 +244,8 @@ package final class DatasetEditor: Sendable {
         let result = mode.isDryRun ? try await attempt.preview() : try await attempt.commit(as: id)
         var document = EditDocument(
             dataset: attempt.basis.options.name, draft: destination.draft,
-            changed: result.root.cid != version?.root)
+            changed: result.root.cid != version?.root
+                || destination.options.request?.isNewVersion == true)
         if !document.changed { document.version = version?.version?.number }
         if !mode.isDryRun, let committed = try await earlierOutcome(of: id) {
             document = committed.document
@@ -245,6 +256,10 @@ package final class DatasetEditor: Sendable {
             document.warning = try await peer.driver.read(.applied) {
                 $0.spreadWarning(ofRoot: result.root.cid)
             }
+        }
+        if !mode.isDryRun, !document.changed, let version {
+            let current = try await peer.driver.read { $0.claim(version.id)?.currentAttributes?.id }
+            if current != version.currentAttributes?.id { document.amended = true }
         }
         if attempt.skippedChangeCount > 0 { document.skipped = attempt.skippedChangeCount }
         (document.added, document.replaced) = (result.addedCount, result.replacedCount)

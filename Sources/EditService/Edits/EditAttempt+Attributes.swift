@@ -35,7 +35,7 @@ extension EditAttempt {
             root: content.root,
             in: try await builder.heldReader(root: content.root, including: absorbed + [sealed]),
             after: previous, to: attempted)
-        (version.nodes, version.copy) = (builder.nodes, copy)
+        (version.nodes, version.copy, version.isAmendment) = (builder.nodes, copy, isRepeated)
         if !runs.isEmpty { version.committed = { edit.selection(tree.changes(inRuns: runs)) } }
         try await editor.drafts.reader.attributes.adding(version) { change in
             var content = content

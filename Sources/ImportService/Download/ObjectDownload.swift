@@ -28,6 +28,7 @@ struct ObjectDownload {
     private var decoder: GzipInflater?
     private var undecoded = ByteBuffer()
     private var (hash, encodedHash): (Digest?, Digest?) = (nil, nil)
+    private var md5: MD5?
     /// The first response, without its body.
     private(set) var head: OpenedObject
     private(set) var findings: Findings
@@ -49,6 +50,7 @@ struct ObjectDownload {
         if isGzip, !findings.keepsEncoding, !object.hasGzipName {
             decoder = GzipInflater(.paddedGzip)
         }
+        if opened.content.md5 != nil { md5 = MD5() }
         if object.sha256 != nil {
             (hash, encodedHash) = (Digest(.sha256), decoder.map { _ in Digest(.sha256) })
         }
@@ -92,8 +94,16 @@ struct ObjectDownload {
     /// - Returns: `nil` once all bytes have been returned and checked.
     mutating func next() async throws -> ByteBuffer? {
         if let piece = try await decoder == nil ? nextSent() : nextDecoded() {
-            piece.withUnsafeReadableBytes { hash?.update($0) }
+            piece.withUnsafeReadableBytes {
+                hash?.update($0)
+                md5?.update($0)
+            }
             return piece
+        }
+        if let found = md5.take().map({ Hexadecimal.text($0.digest) }), found != head.content.md5 {
+            throw SourceFault(
+                .changed,
+                "its MD5 is \(found), not the one in its ETag; it is corrupt at the source")
         }
         guard let digest = hash.take().map({ Hexadecimal.text($0.finish()) }),
             digest != object.sha256
@@ -202,14 +212,6 @@ struct ObjectDownload {
         else { throw SourceFault.wrongRange }
         if isWhole { (end, head.content.byteCount) = (total, total) }
         return opened
-    }
-}
-
-extension SourceObject {
-    fileprivate var hasGzipName: Bool {
-        let path = url.map { $0.prefix { $0 != "?" && $0 != "#" } } ?? ""
-        let name = (name.isEmpty ? String(path) : name.lossyText).lowercased()
-        return name.hasSuffix(".gz") || name.hasSuffix(".tgz")
     }
 }
 

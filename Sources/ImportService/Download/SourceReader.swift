@@ -18,6 +18,12 @@ struct SourceObject: Equatable, Sendable {
     var revision: String?
     /// As release 0.4.0 has spelled the version. Only listings have it.
     var formerVersion: String?
+    /// Whether an equal version and revision promise equal bytes. Only listings have it.
+    var isProven = true
+    /// It is a symlink to something outside the source. Only listings have it.
+    var leavesTree = false
+    /// Its name in the dataset says that it is compressed, so a content coding is not decoded.
+    var hasGzipName = false
     var acceptsRanges = false
     /// Only a mounted directory has any.
     var metadata = EntryMetadata.none
@@ -44,6 +50,8 @@ struct ObjectContent: Sendable {
     var coding: String?
     /// The target of a redirect, with its signature.
     var location: SourceURL?
+    /// What the source says is the MD5 of the whole object.
+    var md5: String?
 
     /// Whether bytes of both may be joined.
     func continues(_ other: ObjectContent) -> Bool {
@@ -146,6 +154,7 @@ struct SourceRetries {
         if case .throttled(let pause) = fault.kind {
             if !fault.isCrowded { throttleCount += 1 }
             delay = max(delay, min(pause ?? .zero, Self.longestPause))
+            if !fault.isCrowded { meter.noteThrottle(fault.description, for: delay) }
         } else {
             failureCount += 1
         }

@@ -25,13 +25,17 @@ struct SourceResponse: Sendable {
         if !headers.contains(name: "Transfer-Encoding") {
             content.byteCount = headers.first(name: "Content-Length").flatMap(Self.count)
         }
-        if let etag {
-            content.isStrong = !etag.uppercased().hasPrefix("W/")
-        } else if let modified {
-            // Within the current second, the object could change again (RFC 9110, 8.8.2.2).
-            content.isStrong = headers.first(name: "Date") ?? modified != modified
-        }
+        content.isStrong = etag.map { !$0.uppercased().hasPrefix("W/") } ?? (strongDate != nil)
         return content
+    }
+
+    /// `Last-Modified`, unless the object could change again within that second (RFC 9110, 8.8.2.2).
+    var strongDate: String? {
+        guard let text = headers.first(name: "Last-Modified"),
+            let modified = WallTime(httpDate: text),
+            let sent = headers.first(name: "Date").flatMap(WallTime.init(httpDate:))
+        else { return nil }
+        return modified.seconds < sent.seconds ? text : nil
     }
 
     /// The content codings in lower case; `nil` without any.
@@ -49,12 +53,14 @@ struct SourceResponse: Sendable {
             case 412, 416: .changed
             case 429: .throttled(pause)
             case 503: pause == nil && detail.isEmpty && !isCrowded ? .temporary : .throttled(pause)
-            case 408, 500, 502, 504: .temporary
+            // RFC 9110, section 15, treats the statuses that it does not define as 500.
+            case 408, 500, 502, 504, 506...599: .temporary
             default: .permanent
             }
         // The server's own reason phrase could repeat the request.
         let phrase = HTTPResponseStatus(statusCode: Int(status)).reasonPhrase
-        var fault = SourceFault(kind, "the server responded \(status) \(phrase)\(detail)")
+        let name = phrase.isEmpty ? "\(status)" : "\(status) \(phrase)"
+        var fault = SourceFault(kind, "the server responded \(name)\(detail)")
         (fault.status, fault.isCrowded) = (status, isCrowded)
         return kind == .changed ? .changed : fault
     }
@@ -70,6 +76,12 @@ struct SourceResponse: Sendable {
     ///
     /// - Precondition: `hasContent`
     func opened(isRange: Bool) throws -> OpenedObject {
+        let codings = headers[canonicalForm: "Transfer-Encoding"].map { $0.lowercased() }
+        if let coding = codings.first(where: { !["chunked", "identity"].contains($0) }) {
+            throw SourceFault(
+                .permanent,
+                "the server sent Transfer-Encoding: \(coding.prefix(32)), which was not requested")
+        }
         var pieces = response.body.makeAsyncIterator()
         var object = OpenedObject(content: content) { [slot] in
             let piece = try await SourceClient.translating { try await pieces.next() }

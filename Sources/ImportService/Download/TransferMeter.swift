@@ -10,6 +10,7 @@ final class TransferMeter: Sendable {
         var objectCount = 0
         var byteCount = 0
         var waitCount = 0
+        var throttle: (reason: String, until: ContinuousClock.Instant)?
         var sample = (at: ContinuousClock.now, byteCount: 0, isSlow: false)
     }
 
@@ -35,6 +36,17 @@ final class TransferMeter: Sendable {
             }
             return state.sample.isSlow && state.waitCount > 0
         }
+    }
+
+    /// Why the source makes the task wait, if it does.
+    var throttle: String? {
+        state.withLock { $0.throttle.flatMap { $0.until > .now ? $0.reason : nil } }
+    }
+
+    func noteThrottle(_ reason: String, for delay: Duration) {
+        // The margin bridges the request between two pauses.
+        let until = ContinuousClock.now + delay + .seconds(2)
+        state.withLock { $0.throttle = (reason, max(until, $0.throttle?.until ?? until)) }
     }
 
     func waiting<Value>(_ body: () async throws -> Value) async rethrows -> Value {

@@ -99,6 +99,8 @@ extension PlanItem {
         else { throw ImportFailure(.internalError, "the plan of the import is corrupt") }
         self.init(action: action, path: try EditPath(parsing: path), stamp: fields["s"])
         (object.name, formerStamp) = (name, fields["o"])
+        object.hasGzipName = [".gz", ".tgz", ".bgz"].contains(
+            where: path.lossyText.lowercased().hasSuffix)
         object.kind = fields["k"].flatMap { UInt8($0) }.flatMap(EntryKind.init) ?? .file
         (object.url, object.sha256) = (fields["u"], fields["h"])
         object.byteCount = fields["b"].flatMap { Int($0) }

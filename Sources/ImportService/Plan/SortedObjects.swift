@@ -21,6 +21,8 @@ final class SortedObjects {
     var report = ImportReport()
     /// Otherwise `next` omits them. As in an add, a directory of empty ones is not empty.
     var includesEmptyDirectories = true
+    var preservesMode = false
+    private(set) var warnings = EntryWarnings()
     var onFailure: (_ path: String, _ reason: String) -> Void = { _, _ in }
 
     private let source: SourceURL
@@ -134,7 +136,10 @@ final class SortedObjects {
         do throws(EditError) {
             path = try EditPath(components: target.components + names)
         } catch {
-            return fail(shown(object.name), "\(error)")
+            let advice =
+                source.scheme == .s3 && names.contains([])
+                ? "; import this key or its prefix by itself" : ""
+            return fail(shown(object.name), "\(error)\(advice)")
         }
         var item = PlanItem(action: .fetch, path: path, object: object)
         item.stamp = stamp(of: object, url: try object.url.map { try SourceURL($0).identity() })
@@ -146,6 +151,10 @@ final class SortedObjects {
         guard path.joined.count <= Self.pathByteLimit else {
             overlongPaths.insert(path.hashValue)
             return fail(item, "its path has more than \(Self.pathByteLimit) bytes")
+        }
+        if object.leavesTree { warnings.outwardLinks.add(path.description) }
+        if preservesMode, object.kind == .file {
+            warnings.note(fileMode: object.metadata.mode, at: path.description)
         }
         if object.name.isEmpty, object.kind != .directory { scope = path }
         if !object.name.isEmpty || object.kind != .directory { objectCount += 1 }
@@ -168,7 +177,7 @@ final class SortedObjects {
 
     private func stamp(of object: SourceObject, url: String?) -> String? {
         if let sha256 = object.sha256 { return PlanItem.digest([cidOptions, sha256]) }
-        guard let version = object.version else { return nil }
+        guard let version = object.version, object.isProven else { return nil }
         // Validators are unique only within one URL.
         let names = source.components + (object.name.isEmpty ? [] : [object.name])
         let path = URIText.encode(names.joined(separator: "/".utf8), keepingSlashes: true)

@@ -12,7 +12,8 @@ import ShardStorage
 /// Reads a file or a directory that the peer has mounted.
 ///
 /// Only the source's own path is resolved. Below it, no symlink is followed: each name is opened
-/// in its open parent, so one that becomes a symlink meanwhile leads nowhere.
+/// in its open parent, so one that becomes a symlink meanwhile leads nowhere. To follow symlinks,
+/// each entry is resolved, checked against the permission, and opened as the source itself is.
 final class DirectorySource: SourceReader {
     private static let slash = UInt8(ascii: "/")
     private static let pieceByteCount = 1 << 20
@@ -27,33 +28,31 @@ final class DirectorySource: SourceReader {
     private let parent: Directory
     private let privateFiles: [FileStatus]
     private let rules: IgnoreRules
+    /// Set if symlinks are followed.
+    private let following: (url: SourceURL, root: [[UInt8]], permission: SourcePermission)?
 
     static func open(
         _ url: SourceURL, permission: SourcePermission, privatePaths: [String],
-        ignoring rules: IgnoreRules
+        ignoring rules: IgnoreRules, followsSymlinks: Bool = false
     )
         async throws -> DirectorySource
     {
         let workers = try WorkerPool(name: "import", threadCount: 16)
         return try await run(on: workers) {
-            try DirectorySource(url, permission, privatePaths, rules, workers)
+            try DirectorySource(url, permission, privatePaths, rules, followsSymlinks, workers)
         }
     }
 
     private init(
         _ url: SourceURL, _ permission: SourcePermission, _ privatePaths: [String],
-        _ rules: IgnoreRules, _ workers: WorkerPool
+        _ rules: IgnoreRules, _ followsSymlinks: Bool, _ workers: WorkerPool
     ) throws {
-        let resolved = try Self.resolve(url)
-        // A prefix that does not resolve contains nothing.
-        try permission.check(url) { prefix in
-            prefix.scheme == .file && (try? Self.resolve(prefix)).map(resolved.starts) == true
-        }
+        let resolved = try Self.resolve(url.components)
+        try permission.check(url) { Self.contains($0, resolved) }
+        following = followsSymlinks ? (url, resolved, permission) : nil
         // A path that cannot be examined cannot be read either.
         let privateFiles = privatePaths.compactMap { try? FileSystem.loadStatus($0) }
-        parent = try resolved.dropLast().reduce(Directory("/")) {
-            try Self.enter($1, in: $0, avoiding: privateFiles)
-        }
+        parent = try Self.enter(resolved.dropLast(), in: Directory("/"), avoiding: privateFiles)
         name = resolved.last ?? Array(".".utf8)
         self.privateFiles = privateFiles
         (self.rules, self.workers) = (rules, workers)
@@ -81,7 +80,10 @@ final class DirectorySource: SourceReader {
         try visit(root)
         while let path = pending.popLast() {
             do {
-                let directory = try await run { [self] in try self.directory(at: names(of: path)) }
+                let directory = try await run { [self] in
+                    let (parent, name) = try locate(path)
+                    return try Self.enter(name, in: parent, avoiding: privateFiles)
+                }
                 let entries = try await run { try directory.loadNames() }
                 for start in stride(from: 0, to: entries.count, by: 256) {
                     let items = try await run { [self] in
@@ -142,8 +144,7 @@ final class DirectorySource: SourceReader {
     }
 
     private func open(_ object: SourceObject) throws -> Found {
-        let names = names(of: object.name)
-        let (directory, name) = (try directory(at: names.dropLast()), names[names.count - 1])
+        let (directory, name) = try locate(object.name)
         if object.kind == .symlink, let status = try directory.loadStatus(name) {
             return Found(status: status, target: try directory.loadLinkTarget(name))
         }
@@ -194,12 +195,10 @@ final class DirectorySource: SourceReader {
         -> ListedItem?
     {
         guard let status = try directory.loadStatus(name) else { return nil }
-        if !rules.isEmpty, !path.isEmpty,
-            rules.ignores(
-                Array(names(of: path).dropFirst()), isDirectory: status.kind == .directory)
-        {
-            return nil
+        if status.kind == .symbolicLink, following != nil {
+            return try examineTarget(ofLinkAt: path)
         }
+        if ignores(path, isDirectory: status.kind == .directory) { return nil }
         var object = SourceObject(name: path)
         switch status.kind {
         case .other: return .skipped(name: path, reason: "it is a socket, FIFO or device")
@@ -219,12 +218,47 @@ final class DirectorySource: SourceReader {
             object.kind = status.kind == .file ? .file : .symlink
             (object.byteCount, object.acceptsRanges) = (status.byteCount, true)
             object.metadata = Self.metadata(of: status)
+            // A link that has just been replaced is reported when it is read.
+            if object.kind == .symlink, let target = try? directory.loadLinkTarget(name) {
+                object.leavesTree = EntryWarnings.leavesTree(
+                    target, depth: names(of: path).count - 1)
+            }
             // Renaming a directory puts other files at its paths, and leaves their times as they are.
             object.revision = "\(status.inode)"
             // Another write could still leave the times of a very recent file as they are.
             if FileStamp(status) != nil { object.version = Self.version(of: status) }
         }
         return .object(object)
+    }
+
+    private func examineTarget(ofLinkAt path: [UInt8]) throws -> ListedItem? {
+        do {
+            let (directory, name) = try locate(path)
+            guard let kind = try directory.loadStatus(name)?.kind, kind != .symbolicLink else {
+                throw SourceFault.changed
+            }
+            if kind == .directory, !ignores(path, isDirectory: true) { try rejectCycle(at: path) }
+            return try examine(name, in: directory, at: path)
+        } catch {
+            if ignores(path, isDirectory: false) || ignores(path, isDirectory: true) { return nil }
+            return .failure(
+                name: path, reason: "cannot follow the symlink: \(error)", hidesOthers: true)
+        }
+    }
+
+    private func rejectCycle(at path: [UInt8]) throws {
+        guard let root = following?.root else { return }
+        let names = names(of: path).dropFirst()
+        let target = try Self.resolve(root + names)
+        for count in 0..<names.count
+        where try Self.resolve(root + names.prefix(count)).starts(with: target) {
+            throw SourceFault(.permanent, "it leads to a directory that contains it")
+        }
+    }
+
+    private func ignores(_ path: [UInt8], isDirectory: Bool) -> Bool {
+        !rules.isEmpty && !path.isEmpty
+            && rules.ignores(Array(names(of: path).dropFirst()), isDirectory: isDirectory)
     }
 
     private static func isMountRoot(_ directory: Directory) -> Bool {
@@ -239,8 +273,29 @@ final class DirectorySource: SourceReader {
         [name] + path.split(separator: Self.slash).map(Array.init)
     }
 
-    private func directory(at names: some Sequence<[UInt8]>) throws -> Directory {
-        try names.reduce(parent) { try Self.enter($1, in: $0, avoiding: privateFiles) }
+    /// The open directory that has an entry, and its name there.
+    private func locate(_ path: [UInt8]) throws -> (Directory, [UInt8]) {
+        var (start, names) = (parent, names(of: path))
+        if let (url, root, permission) = following, !path.isEmpty {
+            let resolved = try Self.resolve(root + names.dropFirst())
+            do throws(ImportFailure) {
+                try permission.check(url) { Self.contains($0, resolved) }
+            } catch {
+                throw SourceFault(
+                    .permanent, "its target is outside the prefixes that this import may read")
+            }
+            (start, names) = (try Directory("/"), resolved)
+        }
+        let name = names.popLast() ?? Array(".".utf8)
+        return (try Self.enter(names[...], in: start, avoiding: privateFiles), name)
+    }
+
+    private static func enter(
+        _ names: ArraySlice<[UInt8]>, in start: Directory, avoiding files: [FileStatus]
+    )
+        throws -> Directory
+    {
+        try names.reduce(start) { try enter($1, in: $0, avoiding: files) }
     }
 
     /// Also refuses the data directories, disks and backups of other daemons.
@@ -266,8 +321,13 @@ final class DirectorySource: SourceReader {
         files.contains { $0.device == status.device && $0.inode == status.inode }
     }
 
-    private static func resolve(_ url: SourceURL) throws -> [[UInt8]] {
-        let path = url.components.flatMap { [slash] + $0 } + (url.components.isEmpty ? [slash] : [])
+    /// A prefix that does not resolve contains nothing.
+    private static func contains(_ prefix: SourceURL, _ resolved: [[UInt8]]) -> Bool {
+        prefix.scheme == .file && (try? resolve(prefix.components)).map(resolved.starts) == true
+    }
+
+    private static func resolve(_ names: [[UInt8]]) throws -> [[UInt8]] {
+        let path = names.flatMap { [slash] + $0 } + (names.isEmpty ? [slash] : [])
         guard let resolved = realpath(path.map(CChar.init(bitPattern:)) + [0], nil) else {
             throw IOError.current("open", path.lossyText)
         }

@@ -29,13 +29,12 @@ struct ListEntry: Equatable {
             throw ImportFailure(
                 .badParameter, "\(url) needs a path of 1 to \(Self.pathByteLimit) bytes after it")
         }
-        guard fields.sha256.isEmpty || ListFormat.isDigest(fields.sha256, length: 64) else {
+        let sha256 = ListFormat.sha256(in: fields.sha256)
+        guard fields.sha256.isEmpty || sha256 != nil else {
             throw ImportFailure(
                 .badParameter, "a SHA-256 has 64 hexadecimal digits; quote a path that has spaces")
         }
-        object = SourceObject(
-            name: path.bytes, url: fields.url,
-            sha256: fields.sha256.isEmpty ? nil : fields.sha256.lowercased())
+        object = SourceObject(name: path.bytes, url: fields.url, sha256: sha256)
     }
 }
 

@@ -98,17 +98,50 @@ struct ListFormat {
             values.dropFirst().first ?? "", values.dropFirst(2).first ?? ""
         )
         let isOwnName = fields.url.prefix { $0 != "?" }.hasSuffix("/" + fields.path)
-        let mayBeDigest = values.count == 2 && !isOwnName
-        if mayBeDigest, isDigest(fields.path, length: 64) { swap(&fields.path, &fields.sha256) }
-        if mayBeDigest && [32, 40, 96, 128].contains(where: { isDigest(fields.path, length: $0) })
-            || fields.path.contains("://") || ["#", "'"].contains(fields.path.prefix(1))
-        {
+        if values.count == 2, !isOwnName, sha256(in: fields.path) != nil {
+            swap(&fields.path, &fields.sha256)
+        }
+        let mayBeOther = !isOwnName && fields.path != fields.sha256 && isAttribute(fields.path)
+        if mayBeOther || fields.path.contains("://") || ["#", "'"].contains(fields.path.prefix(1)) {
             throw failure(
-                "its second field may be a comment, a URL, a quoted name or a digest other than SHA-256; "
-                    + "if it is a path, begin it with ./")
+                "its second field may be a comment, a URL, a quoted name, a size, an option or a "
+                    + "digest other than SHA-256; if it is a path, begin it with ./")
         }
         return fields
     }
+
+    /// The digits in lower case, also after a label such as `sha256:`.
+    static func sha256(in text: String) -> String? {
+        let text = text.lowercased()
+        let labels = ["", "sha256:", "sha256=", "sha-256:", "sha-256="]
+        let digits = labels.filter(text.hasPrefix).map { String(text.dropFirst($0.count)) }
+        return digits.first { isDigest($0, length: 64) }
+    }
+
+    /// Whether other programs write such a field after a URL: a size, a digest or an option.
+    private static func isAttribute(_ text: String) -> Bool {
+        let label = text.prefix { $0 != ":" && $0 != "=" }.lowercased().filter {
+            $0 != "-" && $0 != "_"
+        }
+        let isBase64 = { (part: Substring) in
+            [24, 28, 44, 88].contains(part.count) && part.hasSuffix("=")
+                && part.allSatisfy {
+                    $0.isASCII && ($0.isLetter || $0.isNumber || "+/=".contains($0))
+                }
+        }
+        return !text.isEmpty && text.allSatisfy { $0.isASCII && $0.isNumber }
+            || [32, 40, 56, 64, 96, 128].contains { isDigest(text, length: $0) }
+            || text.contains { $0 == ":" || $0 == "=" } && attributeLabels.contains(label)
+            || isBase64(text[...])
+            || text.hasPrefix("sha") && isBase64(text.drop { $0 != "-" }.dropFirst())
+    }
+
+    private static let attributeLabels: Set = [
+        "md5", "sha1", "sha224", "sha256", "sha384", "sha512", "sha3256", "sha3512", "blake2b",
+        "blake2s",
+        "blake3", "crc32", "crc32c", "adler32", "xxh64", "xxh128", "etag", "checksum", "hash",
+        "out",
+    ]
 
     static func isDigest(_ text: String, length: Int) -> Bool {
         text.utf8.count == length && text.allSatisfy(\.isHexDigit)

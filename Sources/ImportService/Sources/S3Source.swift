@@ -1,3 +1,4 @@
+import DatasetEditing
 import IngestAPI
 import NIOHTTP1
 import S3Protocol
@@ -51,14 +52,31 @@ struct S3Source: SourceReader {
         let response = try await bucket.send(
             .GET, key: key, headers: SourceClient.headers(range: range, version: known?.version))
         var opened = try response.opened(isRange: range != nil)
-        opened.loadAttributes = { [headers = response.headers, version = opened.content.version] in
-            try await loadAttributes(of: key, headers, version: version)
+        let etag = Self.etag(in: response.headers)
+        opened.content.md5 = Self.md5(inETag: etag)
+        opened.loadAttributes = { [headers = response.headers] in
+            try await loadAttributes(of: key, headers, etag: etag)
         }
         return opened
     }
 
+    /// Clients take an ETag of 32 hexadecimal digits for the MD5 of the content.
+    static func md5(inETag etag: String?) -> String? {
+        etag.flatMap { ListFormat.isDigest($0, length: 32) ? $0.lowercased() : nil }
+    }
+
+    /// `nil` if it only looks like an MD5, as Amazon documents for these kinds of objects.
+    private static func etag(in headers: HTTPHeaders) -> String? {
+        let etag = headers.first(name: "ETag")?.filter { $0 != "\"" }
+        let isOpaque =
+            headers.first(name: "x-amz-server-side-encryption")?.hasPrefix("aws:kms") == true
+            || headers.contains(name: "x-amz-server-side-encryption-customer-algorithm")
+            || headers.first(name: "x-amz-storage-class") == "EXPRESS_ONEZONE"
+        return isOpaque && md5(inETag: etag) != nil || etag?.hasPrefix("W/") == true ? nil : etag
+    }
+
     /// The content is stored even if its metadata or tags cannot be.
-    private func loadAttributes(of key: [UInt8], _ headers: HTTPHeaders, version: String?)
+    private func loadAttributes(of key: [UInt8], _ headers: HTTPHeaders, etag: String?)
         async throws -> OpenedObject.Attributes
     {
         func read(_ fields: [(name: String, value: String)]) throws -> ObjectAttributes {
@@ -75,7 +93,7 @@ struct S3Source: SourceReader {
             attributes = (try? read(standard)) ?? attributes
             losses.append("its metadata (\(error.message))")
         }
-        attributes.etag = version?.filter { $0 != "\"" }
+        attributes.etag = etag
         do {
             if headers.first(name: "x-amz-tagging-count") ?? "0" != "0" {
                 let document = try await retries.run {
@@ -91,7 +109,7 @@ struct S3Source: SourceReader {
             losses.append("its tags (\(fault))")
         }
         let warning = "it was stored without " + losses.joined(separator: " and ")
-        return (attributes.stored, losses.isEmpty ? nil : warning)
+        return (AttributeMerge.recordingSource(attributes.stored), losses.isEmpty ? nil : warning)
     }
 
     /// A request for tags takes no condition, so they may be those of a newer object.
@@ -138,6 +156,7 @@ struct S3Source: SourceReader {
                 (object.revision, object.acceptsRanges) = (
                     response.headers.first(name: "Last-Modified"), content.isStrong
                 )
+                object.isProven = content.isStrong || response.strongDate != nil
                 return object
             } catch let fault as SourceFault where !fault.isOutage {
                 // The listing reports a missing bucket or permission with its reason.

@@ -143,6 +143,12 @@ struct WebSource: SourceReader {
         object.formerVersion = found.version(isFormer: true)
         // Release 0.4.0 has stored such a body without decoding it.
         object.revision = opened.content.coding
+        if !opened.content.isStrong {
+            // Beside a weak ETag, the date can still prove that nothing has changed.
+            let date = found.response.strongDate
+            object.isProven = date != nil
+            object.revision = [object.revision, date].compactMap(\.self).joined(separator: " ")
+        }
         return object
     }
 

@@ -34,9 +34,11 @@ final class ArchiveUnit {
 
     func write(_ plan: PlanReader) async throws -> RunSummary {
         var plan = plan
-        guard let item = try await plan.next() else {
+        guard var item = try await plan.next() else {
             throw ImportFailure(.internalError, "the plan of the import has no archive")
         }
+        // The path is that of a directory, and a tar's own gzip layer is recognized by its content.
+        item.object.hasGzipName = false
         let (entries, totals) =
             try await job.parameters.archive == .zip ? readZip(item.object) : readTar(item.object)
         report.fetched = ImportCount(objectCount: 1, byteCount: downloader.meter.byteCount)
@@ -45,6 +47,9 @@ final class ArchiveUnit {
             // The report names fewer paths than the totals do.
             let path = index < totals.skippedPaths.count ? totals.skippedPaths[index] : ""
             report.skipped.add(path: path, reason: "it is a socket, FIFO or device")
+        }
+        for warning in totals.warnings.messages {
+            job.warn(warning, about: "\(job.source)", in: &report)
         }
         var (run, hasMembers) = (RunWriter(), false)
         while let entry = try entries.next() {

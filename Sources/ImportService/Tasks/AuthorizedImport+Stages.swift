@@ -50,8 +50,10 @@ extension AuthorizedImport {
     private func list(under lease: ImportJob.Lease, meter: TransferMeter) async throws {
         var destination = try await destination(draft: job.table)
         try await checkAttributes()
+        let options = try destination.importOptions()
         let objects = try await listSource(
-            cidOptions: destination.options.request?.cidOptions, meter: meter)
+            cidOptions: destination.options.request?.cidOptions,
+            preservesMode: options.preserveMode, meter: meter)
         let newest = try await snapshot(of: "", in: destination)
         let version = newest.view
         let losses = VersionLosses(shards: try await lostShards(), content: newest.content)
@@ -59,7 +61,6 @@ extension AuthorizedImport {
             version, scope: objects.scope, pathCount: objects.objectCount)
         let draft = try await intactDraft(in: destination)
         let peerCount = try await environment.driver.read { $0.members.count { $0.status == .up } }
-        let options = try destination.importOptions()
         objects.includesEmptyDirectories = options.includeEmptyDirectories
         destination.options.expectedByteCount = 1
         try await environment.withLayer(lease.id, to: destination) { layer in
@@ -75,6 +76,7 @@ extension AuthorizedImport {
                 plan: plan)
             if parameters.archive == nil {
                 try await comparison.run()
+                try await checkRoom(for: objects.report.planned.byteCount, in: destination)
             } else {
                 try await plan.add(archive(in: objects))
             }
@@ -88,7 +90,7 @@ extension AuthorizedImport {
             guard let run else {
                 await layer.abort(reason: "the import has nothing to change")
                 return try await environment.perform(
-                    .complete(job.id, lease: lease.id, nil, objects.report))
+                    .complete(job.id, lease: lease.id, nil, storable(objects.report)))
             }
             try await complete(lease, with: layer.sealWrite(of: run), in: layer, objects.report)
         }
@@ -106,13 +108,17 @@ extension AuthorizedImport {
         return item
     }
 
-    private func listSource(cidOptions: String?, meter: TransferMeter) async throws -> SortedObjects
+    private func listSource(cidOptions: String?, preservesMode: Bool, meter: TransferMeter)
+        async throws -> SortedObjects
     {
         let objects = try SortedObjects(
             of: source, to: parameters.path, cidOptions: cidOptions ?? "", ignoring: rules,
             scratch: environment.maker.peer.storage.scratch)
-        objects.onFailure = logFailure
+        (objects.onFailure, objects.preservesMode) = (logFailure, preservesMode)
         try await withSource(meter: meter) { try await $0.list(objects.add) }
+        for warning in objects.warnings.messages {
+            warn(warning, about: "\(source)", in: &objects.report)
+        }
         if parameters.deletes, let gap = objects.gap {
             throw ImportFailure(
                 .conflict, "--delete needs a complete listing, but it has failed at \(gap)")
@@ -182,13 +188,36 @@ extension AuthorizedImport {
 
     private func complete(
         _ lease: ImportJob.Lease, with write: DraftCommit, in layer: LayerBuilder,
-        _ given: ImportReport
+        _ report: ImportReport
     ) async throws {
+        try await layer.finish(
+            with: .catalog(.importing(.complete(job.id, lease: lease.id, write, storable(report)))))
+    }
+
+    private func storable(_ given: ImportReport) async throws -> ImportReport {
         var report = given
         // The log has the warnings anyway.
         if try await environment.driver.read({ $0.clusterVersion < 5 }) { report.warned = .init() }
-        try await layer.finish(
-            with: .catalog(.importing(.complete(job.id, lease: lease.id, write, report))))
+        return report
+    }
+
+    /// Refuses content that cannot fit even if it has every block of the newest version. The size of
+    /// compressed content is not known beforehand.
+    private func checkRoom(for byteCount: Int, in destination: EditDestination) async throws {
+        guard !destination.options.compresses else { return }
+        var options = destination.options
+        // Unlike the plan, the content may not use the reserve.
+        options.request?.draft = job.draft.name
+        try await environment.driver.read { [id = job.dataset, options] state in
+            let base = state.version(.latest, of: id).flatMap { state.record(of: $0) }
+            let newByteCount = byteCount - (base?.contentByteCount ?? 0)
+            guard newByteCount > 0 else { return }
+            do throws(Refusal) {
+                try state.checkRoomForUpload(newByteCount, options)
+            } catch {
+                throw CommandRefused(refusal: error)
+            }
+        }
     }
 
     private func commit() async throws {

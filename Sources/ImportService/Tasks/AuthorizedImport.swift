@@ -70,7 +70,7 @@ struct AuthorizedImport: Sendable {
     func openDirectory() async throws -> DirectorySource {
         try await DirectorySource.open(
             source, permission: permission, privatePaths: environment.settings.privatePaths,
-            ignoring: rules)
+            ignoring: rules, followsSymlinks: parameters.followsSymlinks)
     }
 
     /// Until the listing completes, the table has the URLs that the request has sent.

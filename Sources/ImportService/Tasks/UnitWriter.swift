@@ -3,6 +3,7 @@ import DatasetEditing
 import EditService
 import Multiformats
 import Pinset
+import S3Protocol
 import ShardReading
 
 /// Fetches the objects of one unit into a layer, and writes the run that names them.
@@ -93,7 +94,7 @@ final class UnitWriter {
         return try await fetcher.fetch(item, into: layer)
     }
 
-    /// - Returns: `nil` if a part of the listed version is missing.
+    /// - Returns: `nil` if a part of the listed version is missing or corrupt.
     private func join(_ item: PlanItem) async throws -> ObjectFetcher.Fetched? {
         guard let first = partRuns.first else { return nil }
         let content = try await layer.heldReader(root: first)
@@ -112,6 +113,13 @@ final class UnitWriter {
             else { return nil }
             files.append(FileSource(file: file, content: content))
             attributes = row.attributes
+        }
+        if let expected = S3Source.md5(inETag: ObjectAttributes(stored: attributes).etag) {
+            let md5 = MD5()
+            for file in files {
+                try await file.read(0..<file.byteCount) { $0.withUnsafeReadableBytes(md5.update) }
+            }
+            guard Hexadecimal.text(md5.digest) == expected else { return nil }
         }
         let file = try await layer.importFile(
             options: fetcher.options, metadata: item.object.metadata, slabs: job.environment.slabs,

@@ -13,6 +13,7 @@ package struct UnpackedTotals: Equatable, Sendable {
     package var skippedCount = 0
     /// The first `skippedPathLimit` of those.
     package var skippedPaths: [String] = []
+    package var warnings = EntryWarnings()
 
     package init() {}
 }
@@ -42,7 +43,7 @@ final class MemberTable {
     private let latest: SpillTable
     private var values: (any ScratchFile)?
     private let hasher: BlockHasher
-    private(set) var totals = UnpackedTotals()
+    var totals = UnpackedTotals()
 
     init(scratch: any ScratchSpace, limits: DirectoryLimits) throws(ImportError) {
         self.scratch = scratch

@@ -1,8 +1,8 @@
 /// The hash that orders names in a HAMT (Austin Appleby's MurmurHash3, x64 128-bit variant).
-enum MurmurHash3 {
+package enum MurmurHash3 {
     /// The first 64 bits, h1, of the 128-bit hash with seed 0. A HAMT takes its slots from the
     /// highest bits downwards.
-    static func x64Hash64(_ bytes: UnsafeRawBufferPointer) -> UInt64 {
+    package static func x64Hash64(_ bytes: UnsafeRawBufferPointer) -> UInt64 {
         var h1: UInt64 = 0
         var h2: UInt64 = 0
         let blockCount = bytes.count / 16

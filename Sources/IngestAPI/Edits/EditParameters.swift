@@ -14,7 +14,7 @@ package struct EditParameters: Equatable, Sendable {
             case .remove: ["path"]
             case .move: ["from", "to"]
             case .copy: ["from", "from-owner", "to"]
-            case .commit: ["skip-lost"]
+            case .commit: ["skip-lost", "new-version"]
             }
         }
     }
@@ -45,6 +45,8 @@ package struct EditParameters: Equatable, Sendable {
     package var isDryRun = false
     /// A commit leaves out the writes whose list of changes is lost.
     package var skipsLost = false
+    /// A commit makes a version even if only attributes have changed.
+    package var isNewVersion = false
     /// For a dataset whose CID options are not recorded.
     package var profile: ImportProfile?
     /// Only the message and the expected version.
@@ -64,6 +66,7 @@ package struct EditParameters: Equatable, Sendable {
         draft = try reader.draftName()
         isDryRun = try reader.flag("dry-run") ?? false
         if kind == .commit { skipsLost = try reader.flag("skip-lost") ?? false }
+        if kind == .commit { isNewVersion = try reader.flag("new-version") ?? false }
         profile = try reader.profile()
         version = try VersionParameters(&reader, name: name)
         if kind != .commit { try version.checkApplies(toDraft: draft) }
@@ -82,6 +85,7 @@ package struct EditParameters: Equatable, Sendable {
         }
         values += [("dry-run", isDryRun ? "true" : nil), ("profile", profile?.rawValue)]
         values.append(("skip-lost", skipsLost ? "true" : nil))
+        values.append(("new-version", isNewVersion ? "true" : nil))
         return values.compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
             + version.queryItems
     }

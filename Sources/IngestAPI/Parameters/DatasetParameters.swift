@@ -106,6 +106,8 @@ package struct CatalogParameters: Equatable, Sendable {
     /// The transfer is of amended attributes, which the receiver dates with `amendedAt`.
     package let isAmended: Bool
     package let amendedAt: WallTime?
+    /// The receiver keeps its own amendments.
+    package let merges: Bool
     package let reference: String?
     package let allowsPath: Bool
     package let scope: Scope
@@ -123,6 +125,7 @@ package struct CatalogParameters: Equatable, Sendable {
         version = try reader.text("version")
         base = try reader.text("base")
         isAmended = try reader.flag("amended") ?? false
+        merges = try reader.flag("merge") ?? false
         let time = try reader.text("amended-at")
         amendedAt = time.flatMap { WallTime($0) }
         if let time, amendedAt == nil {

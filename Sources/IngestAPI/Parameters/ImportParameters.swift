@@ -10,6 +10,8 @@ package struct ImportParameters: Equatable, Sendable {
     /// Removes what the source does not have.
     package let deletes: Bool
     package let keepsGoing: Bool
+    /// Stores what the symlinks of a mounted directory point to.
+    package let followsSymlinks: Bool
     /// For all peers together.
     package let bytesPerSecond: Int?
     /// Set if the source is one archive to unpack.
@@ -22,7 +24,7 @@ package struct ImportParameters: Equatable, Sendable {
 
     private static let names = [
         "urls", "delete", "keep-going", "rate", "format", "max-expansion", "name-encoding",
-        "ignore",
+        "ignore", "dereference-symlinks",
     ]
     private static let refused = ["draft", "base", "mode", "mtime", "wrap-with-directory"]
 
@@ -31,6 +33,7 @@ package struct ImportParameters: Equatable, Sendable {
         isList = try reader.flag("urls") ?? false
         deletes = try reader.flag("delete") ?? false
         keepsGoing = try reader.flag("keep-going") ?? false
+        followsSymlinks = try reader.flag("dereference-symlinks") ?? false
         bytesPerSecond = try reader.size("rate", in: 1024...Int.max)
         archive = try reader.choice("format")
         maxExpansion = try reader.number("max-expansion", in: 0...Int(1) << 53)
@@ -44,6 +47,11 @@ package struct ImportParameters: Equatable, Sendable {
             throw .contradiction(
                 "format=\(archive.rawValue)", isList ? "urls" : "delete",
                 advice: "an import unpacks one archive and merges it into the path")
+        }
+        if let archive, followsSymlinks {
+            throw .contradiction(
+                "format=\(archive.rawValue)", "dereference-symlinks",
+                advice: "the symlinks of an archive are stored as they are")
         }
         var rest = items.filter { !Self.names.contains($0.name) }
         if let item = rest.first(where: { Self.refused.contains($0.name) }) {

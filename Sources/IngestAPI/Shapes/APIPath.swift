@@ -26,6 +26,7 @@ package enum APIPath {
     package static let editTarget = "/edits/target"
     package static let drafts = "/drafts"
     package static let draftChanges = "/drafts/changes"
+    package static let draftShards = "/drafts/shards"
     package static let draftCommit = "/drafts/commit"
     package static let healthReport = "/health/report"
     package static let scrub = "/scrub"

@@ -90,6 +90,10 @@ package struct AddedOutput: Equatable, Sendable, Codable {
             }
             output.append(UInt8(ascii: "]"))
         }
+        if let warnings = unpacked?.warnings.messages, !warnings.isEmpty {
+            JSONText.appendRaw(",\"entry_warning\":", to: &output)
+            JSONText.appendString(warnings.joined(separator: ". ").utf8, to: &output)
+        }
         if !otherRoots.isEmpty {
             let list = otherRoots.map { "\"\($0)\"" }.joined(separator: ",")
             output += ",\"other_roots\":[\(list)]".utf8

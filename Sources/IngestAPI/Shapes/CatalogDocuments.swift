@@ -114,9 +114,12 @@ package struct CatalogVersion: Equatable, Sendable, Codable {
     /// Whether `prune` keeps the version, and why. Absent in other responses.
     package var kept: Bool?
     package var reasons: [String]?
+    /// In the response to a tag or a lock, if the version lacks attributes that its bucket shows.
+    package var warning: String?
 
     private enum CodingKeys: String, CodingKey {
-        case version, pin, author, message, tags, metadata, batch, attributes, kept, reasons
+        case version, pin, author, message, tags, metadata, batch, attributes, kept, reasons,
+            warning
         case hasProvisionalAttributes = "attributes_provisional"
         case authorName = "author_name"
         case amendedAttributes = "amended_attributes"

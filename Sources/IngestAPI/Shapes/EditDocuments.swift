@@ -21,10 +21,12 @@ package struct EditDocument: Equatable, Sendable, Codable {
     package var skipped: Int?
     /// The result is stored, but less safely than usual.
     package var warning: String?
+    /// Set if only S3 attributes have changed. The dataset's bucket shows them, but no version does.
+    package var amended: Bool?
 
     private enum CodingKeys: String, CodingKey {
         case dataset, draft, version, root, entry, changed, added, replaced, removed, skipped,
-            warning
+            warning, amended
         case isDryRun = "dry_run"
     }
 
@@ -137,6 +139,13 @@ package struct DraftChangesPage: Equatable, Sendable, Codable {
         /// Of the new file or symlink.
         package var cid: String?
         package var size: UInt64?
+        /// Set if only its S3 attributes have changed.
+        package var isAmendment: Bool?
+
+        private enum CodingKeys: String, CodingKey {
+            case change, path, type, cid, size
+            case isAmendment = "attributes_only"
+        }
 
         package init(_ change: Kind, path: String, type: DirectoryPage.NodeType) {
             self.change = change

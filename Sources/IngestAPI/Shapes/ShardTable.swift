@@ -262,11 +262,14 @@ package struct PlanAnswer: Equatable, Sendable, Codable {
     package var shards: [[String]]
     /// IDs of the disks of each shard, as in `GET /disks`; absent without disks.
     package var disks: [[String]]?
+    /// The erasure code of each shard, or `nil` for one that is small enough for replicas. Absent
+    /// without a code.
+    package var erasure: [String?]?
     /// The shard size limit that an upload would get, or 0 for none. Releases up to 0.3.0 omit it.
     package var shardSize: UInt64?
 
     private enum CodingKeys: String, CodingKey {
-        case shards, disks
+        case shards, disks, erasure
         case shardSize = "shard_size"
     }
 

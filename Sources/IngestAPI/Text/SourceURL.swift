@@ -111,8 +111,8 @@ package struct SourceURL: Equatable, Sendable, CustomStringConvertible {
             let (isSelf, isParent) = (name == [Self.dot], name == [Self.dot, Self.dot])
             endsInSlash = name.isEmpty || isSelf || isParent
             if name.isEmpty, index == segments.count - 1 || scheme == .file { continue }
-            if scheme == .s3, endsInSlash {
-                throw Invalid(reason: "a key prefix cannot have empty, . or .. components")
+            if scheme == .s3, isSelf || isParent || name.isEmpty && components.isEmpty {
+                throw Invalid(reason: "a key cannot begin with a slash, or have . or .. components")
             }
             if isParent { _ = (written.popLast(), components.popLast()) }
             if isSelf || isParent { continue }

@@ -10,6 +10,9 @@ struct AttributeCopy {
     /// transferred.
     private var base: (source: Int, destination: Int)?
 
+    /// False once the destination has refused a merge, which needs cluster version 6.
+    private(set) var merges = true
+
     init(to destination: MirrorDestination) { self.destination = destination }
 
     /// Takes note of a version that the destination has.
@@ -42,21 +45,65 @@ struct AttributeCopy {
             pin.hasSourceAttributes && copy.hasProvisionalAttributes
             && copy.attributes != pin.attributes
         if isMissing, !destination.isDryRun {
-            try await destination.retrying { [self] in
-                try await transfer(pin, to: step.number, base: base)
+            if try await merge(pin, into: step.number, base: base) == nil {
+                try await destination.retrying { [self] in
+                    _ = try await transfer(pin, to: step.number, base: base)
+                }
             }
             copy.attributes = pin.attributes
         }
         note(pin, copy: copy)
-        guard isNewest, pin.hasLaterAmendment(than: copy) else { return isMissing }
-        if !destination.isDryRun { try await amend(step.number, like: pin) }
+        guard isNewest, pin.amendedAt != nil, pin.amendedAttributes != copy.amendedAttributes else {
+            return isMissing
+        }
+        if destination.isDryRun { return isMissing || pin.hasLaterAmendment(than: copy) }
+        let own = base?.source == pin.number ? base : nil
+        if let merge = try await merge(pin, into: step.number, base: own, amendedAt: pin.amendedAt)
+        {
+            return isMissing || merge.changed > 0
+        }
+        if copy.amendedAt != nil {
+            destination.context.notify(
+                "warning: the destination needs cluster version 6 to merge the attributes of "
+                    + "\(pin.name), so the side with the later change wins")
+        }
+        guard pin.hasLaterAmendment(than: copy) else { return isMissing }
+        try await amend(step.number, like: pin)
         return true
+    }
+
+    /// - Returns: `nil` if the destination cannot merge.
+    private mutating func merge(
+        _ pin: MirroredPin, into number: Int, base: (source: Int, destination: Int)?,
+        amendedAt: WallTime? = nil
+    ) async throws -> AttributeMergeDocument? {
+        guard merges else { return nil }
+        let response: [UInt8]
+        do {
+            response = try await destination.retrying { [self] in
+                try await transfer(pin, to: number, base: base, amendedAt: amendedAt, merging: true)
+            }
+        } catch let error as ClientError
+            where [.badParameter, .upgradeRequired].contains(error.errorCode)
+        {
+            merges = false
+            return nil
+        }
+        let merge = try JSONBody.decode(AttributeMergeDocument.self, from: response)
+        if merge.conflicts > 0 {
+            let kept = amendedAt == nil ? "source" : "destination"
+            destination.context.notify(
+                "warning: both sides have changed the attributes of \(merge.conflicts.counting("object")) "
+                    + "of \(pin.name), and the destination shows those of the \(kept): "
+                    + merge.paths.prefix(10).joined(separator: ", "))
+        }
+        return merge
     }
 
     private func amend(_ number: Int, like pin: MirroredPin) async throws {
         do {
             try await destination.retrying {
-                try await transfer(pin, to: number, base: base, amendedAt: pin.amendedAt)
+                _ = try await transfer(pin, to: number, base: base, amendedAt: pin.amendedAt)
             }
         } catch let error as ClientError
             where [.badParameter, .upgradeRequired].contains(error.errorCode)
@@ -69,8 +116,8 @@ struct AttributeCopy {
 
     private func transfer(
         _ pin: MirroredPin, to number: Int, base: (source: Int, destination: Int)?,
-        amendedAt: WallTime? = nil
-    ) async throws {
+        amendedAt: WallTime? = nil, merging: Bool = false
+    ) async throws -> [UInt8] {
         func request(
             _ method: HTTPMethod, of client: ServiceClient, _ dataset: DatasetAddress, number: Int,
             base: Int?, _ more: [QueryItem]
@@ -87,9 +134,11 @@ struct AttributeCopy {
                 ServiceClient.items(["amended": amendedAt.map { _ in "true" }])))
         var upload = try request(
             .PUT, of: client, DatasetAddress(pin.name), number: number, base: base?.destination,
-            ServiceClient.items(["amended-at": amendedAt?.description]))
+            ServiceClient.items([
+                "amended-at": amendedAt?.description, "merge": merging ? "true" : nil,
+            ]))
         upload.body = .stream(download.body, length: .unknown)
-        _ = try await client.call(upload)
+        return try await client.call(upload).bytes
     }
 }
 

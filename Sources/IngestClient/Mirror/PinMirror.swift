@@ -143,16 +143,11 @@ package struct PinMirror {
                 continue
             }
             let outcome = try await attempt(entry.pin) { pin in
+                var amended: MirroredPin?
                 if let newest = plan.displacedVersion(by: step) {
                     try await destination.protect(newest, from: comparison.origin(of: newest))
-                    if let original = history.live.last(where: { comparison.isCopy(newest, of: $0) }
-                    ),
-                        newest.hasLaterAmendment(than: original)
-                    {
-                        context.notify(
-                            "warning: the attributes of \(name)@\(newest.number) were changed at the destination, "
-                                + "and the mirrored versions lack that change")
-                    }
+                    let original = history.live.last { comparison.isCopy(newest, of: $0) }
+                    if original.map(newest.hasLaterAmendment) == true { amended = newest }
                 }
                 guard destination.hasCatalog else {
                     // A transfer makes the root the newest version, even if it was in order.
@@ -168,6 +163,11 @@ package struct PinMirror {
                 plan.complete(step, for: entry)
                 let lackedAttributes = try await attributes.run(
                     for: pin, after: step, isNewest: entry.isNewest)
+                if let amended, !attributes.merges {
+                    context.notify(
+                        "warning: the attributes of \(name)@\(amended.number) were changed at the destination, "
+                            + "and the mirrored versions lack that change")
+                }
                 let missing = pin.tags.filter { tag in
                     entry.isSelected && !ConflictTag.matches(tag)
                         && tags[tag].map { comparison.isCopy($0, of: pin) } != true

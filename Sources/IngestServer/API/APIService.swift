@@ -79,7 +79,8 @@ package struct APIService: Sendable {
         let editor = ClaimEditor(
             driver: driver, clock: peer.clock, versions: peer.versions,
             recorder: peer.reconciler.recorder, facts: peer.reconciler.facts, owners: owners,
-            undoLimit: settings.undoLimit, configuredUndoWindow: settings.defaultUndoWindow,
+            attributes: maker.editor.drafts.reader.attributes, undoLimit: settings.undoLimit,
+            configuredUndoWindow: settings.defaultUndoWindow,
             log: log)
         let requestLog = RequestLog(log: log)
         listenerServices = ListenerServices(

@@ -15,7 +15,9 @@ extension CatalogRoutes {
         let path = "/catalog/{name}/versions/{version}/attributes"
         return [
             route(.get, path, Self.readers, accepting: ["base", "amended"], sendAttributes),
-            route(.put, path, [.ingest], accepting: ["base", "amended-at"], receiveAttributes),
+            route(
+                .put, path, [.ingest], accepting: ["base", "amended-at", "merge"], receiveAttributes
+            ),
         ]
     }
 
@@ -43,7 +45,8 @@ extension CatalogRoutes {
         -> Response
     {
         try await editor.versions.require(
-            version: parameters.amendedAt == nil ? 4 : 5, for: "copying attributes")
+            version: parameters.merges ? 6 : parameters.amendedAt == nil ? 4 : 5,
+            for: "copying attributes")
         guard try await driver.read({ !$0.modes.contains(.readOnly) }) else {
             throw UploadServiceError.readOnly
         }
@@ -51,21 +54,38 @@ extension CatalogRoutes {
         // As with other changes, an admin's own quota does not apply to another owner's dataset.
         let quota = claim.owner == call.token?.owner ? call.token?.quotaByteCount : nil
         let budget = BodyBudget.shared
-        try await budget.withMemory(
+        let merge = try await budget.withMemory(
             byteCount: Self.attributeMemoryByteCount, for: call.token?.owner
         ) {
             try await budget.withDeadline(for: call.context) {
                 call.context.acceptBody()
                 var pieces = call.request.body.makeAsyncIterator()
-                try await attributes.receive(
+                return try await attributes.receive(
                     into: claim, base: base, amendedAt: parameters.amendedAt.map { LogTime($0) },
+                    merges: parameters.merges,
                     quotaByteCount: quota
                 ) {
                     try await pieces.next().map { Array(buffer: $0) }
                 }
             }
         }
+        if let merge { return try .json(merge) }
         return try .json(await document(of: claim))
+    }
+
+    /// For a request that preserves a version, whose author may expect what the bucket shows.
+    func document(ofPreserved claim: Claim) async throws -> CatalogVersion {
+        var document = try await document(of: claim)
+        let newest = try await driver.read { state in
+            claim.version.flatMap { state.version(.latest, of: $0.dataset) }
+        }
+        guard newest?.id == claim.id, newest?.version?.amendedAttributes != nil else {
+            return document
+        }
+        document.warning =
+            "\(claim.reference) lacks the S3 attributes that were changed after it; to make a "
+            + "version with them, run `ingest-cli commit --new-version` (new-version=true)"
+        return document
     }
 
     private func versions(

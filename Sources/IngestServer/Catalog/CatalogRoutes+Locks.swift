@@ -28,6 +28,6 @@ extension CatalogRoutes {
             .lockClaims(
                 [claim.id], until: LogTime(parameters.end),
                 duration: parameters.durationMilliseconds), changing: [claim], by: call.caller)
-        return try .json(await document(of: claim))
+        return try .json(await document(ofPreserved: claim))
     }
 }

@@ -148,7 +148,7 @@ extension CatalogRoutes {
             }
             return [owner: Charge(overheadByteCount: tag.utf8.count)]
         }
-        return try .json(await document(of: claim))
+        return try .json(await document(ofPreserved: claim))
     }
 
     private func removeTag(_ call: APICall, _: CatalogParameters) async throws -> Response {

@@ -134,7 +134,10 @@ struct CatalogRoutes: Sendable {
             let owner = selected.flatMap { state.ownerIDs(matching: $0).first } ?? own
             return state.datasets(ofOwner: owner, after: cursor, limit: parameters.limit + 1) {
                 let (live, removed) = state.versionCount(of: $0.id)
-                let isInUse = live > 0 || !state.userDrafts(of: $0.id).isEmpty
+                // A failed import keeps what it has fetched in a draft.
+                let isInUse =
+                    live > 0
+                    || state.drafts(of: $0.id).contains { !$0.isInternal || $0.id.isImport }
                 return (parameters.isRemoved ? removed > 0 || !isInUse : isInUse)
                     && token?.maySee(name: $0.name, owner: $0.owner) != false
             }

@@ -17,6 +17,7 @@ struct DraftRoutes: Sendable {
             catalog.route(.get, APIPath.drafts, CatalogRoutes.readers, list),
             catalog.route(.get, APIPath.draftChanges, CatalogRoutes.readers, changes),
             catalog.route(.delete, APIPath.drafts, [.manage], discard),
+            catalog.route(.get, APIPath.draftShards, [.read], shards),
             DraftFilesRoute(catalog: catalog).route,
         ]
     }
@@ -52,6 +53,13 @@ struct DraftRoutes: Sendable {
             await editor.changes(in: address, after: parameters.after, limit: parameters.limit))
     }
 
+    private func shards(_ call: APICall) async throws -> Response {
+        let parameters = try DraftParameters(parsing: call.query(), for: .content)
+        let dataset = try await catalog.dataset(named: parameters.name ?? "", for: call)
+        let draft = try await catalog.draft(named: parameters.draft, of: dataset)
+        return try .json(await catalog.views.open().shardTable(of: draft, in: dataset))
+    }
+
     private func discard(_ call: APICall) async throws -> Response {
         let parameters = try DraftParameters(parsing: call.query(), for: .discard)
         var named = call
@@ -69,6 +77,12 @@ struct DraftRoutes: Sendable {
         let document = try await view.read { state in
             guard !state.modes.contains(.readOnly) else { throw UploadServiceError.readOnly }
             return DraftDocument(draft, of: dataset, in: state, offline: view.offline)
+        }
+        if draft.id.name == DraftID.objects {
+            let (reader, address) = (editor.drafts.reader, DraftAddress(draft.id.name, of: dataset))
+            try await reader.read(address, linearizable: false) {
+                try await reader.attributes.announceDiscard(of: $0.draft, shownIn: $0.view)
+            }
         }
         try await editor.drafts.writer.discard(draft.id)
         return try .json(document)

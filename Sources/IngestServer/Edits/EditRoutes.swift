@@ -55,8 +55,13 @@ struct EditRoutes: Sendable {
             let dataset = try await catalog.dataset(
                 named: given.name, for: call, requiring: .change)
             resolved = dataset
+            if given.isNewVersion {
+                try await maker.peer.versions.require(version: 6, for: "new-version")
+            }
             if given.operation == .commit {
-                parameters.draft = try await catalog.draft(named: given.draft, of: dataset).id.name
+                parameters.draft =
+                    try await hasOnlyAmendment(dataset, for: given)
+                    ? nil : try await catalog.draft(named: given.draft, of: dataset).id.name
             }
         }
         func destination(defaultCIDOptions: String? = nil) async throws -> EditDestination {
@@ -78,8 +83,24 @@ struct EditRoutes: Sendable {
                 defaultCIDOptions: given.profile == nil ? source.cidOptions : nil)
             return try await editor.copy(source, to: path, in: destination, mode).document
         case .commit:
-            return try await editor.commit(destination(), skippingLost: given.skipsLost, mode)
+            var destination = try await destination()
+            destination.options.request?.isNewVersion = given.isNewVersion
+            guard destination.draft != nil else {
+                return try await editor.versionAmendment(destination, mode).document
+            }
+            return try await editor.commit(destination, skippingLost: given.skipsLost, mode)
                 .document
+        }
+    }
+
+    /// Whether `new-version` has no draft to commit, but attributes that an earlier commit has changed.
+    private func hasOnlyAmendment(_ dataset: Dataset, for request: EditParameters) async throws
+        -> Bool
+    {
+        guard request.isNewVersion else { return false }
+        return try await catalog.driver.read { state in
+            !state.userDrafts(of: dataset.id).contains { request.draft ?? $0.id.name == $0.id.name }
+                && state.version(.latest, of: dataset.id)?.version?.amendedAttributes != nil
         }
     }
 

@@ -1,4 +1,5 @@
 import ClusterCore
+import EditService
 import ErasureCoding
 import IngestAPI
 import Logging
@@ -23,6 +24,7 @@ struct ClaimEditor: Sendable {
     let recorder: RootRecorder
     let facts: FactRecorder
     let owners: Owners
+    let attributes: AttributeStore
     /// Applies to tokens with a quota.
     let undoLimit: Duration?
     /// The value of `api.keep-for`.
@@ -124,6 +126,8 @@ struct ClaimEditor: Sendable {
         let commands = Self.batches(of: claims.map(\.id)).map {
             Command.catalog(.restoreClaims($0))
         }
+        try await checkIsWritable()
+        try await attributes.announce(changing: claims)
         try await perform(commands, by: caller) { $0.charges(ofRestoring: claims) }
         try await record(roots(describing: claims))
     }
@@ -138,6 +142,7 @@ struct ClaimEditor: Sendable {
 
     func performRemoval(_ commands: [Command], of claims: [Claim]) async throws {
         try await checkIsWritable()
+        try await attributes.announce(changing: claims.filter(\.isLive))
         for command in commands { try await driver.perform(command) }
         await recordRemoval(of: try await roots(describing: claims))
     }

@@ -41,8 +41,11 @@ extension ShardWhy {
         // `beginRepair` opens its upload in the same command; version 1 opened it by name before.
         let isRepair = past.upload(decision.upload).map { $0.options.name == "copy of \(shard)" }
         let all = replayed.verdicts.map { entry -> PeerVerdict in
+            let isHolder = holders?.contains { $0.disk?.id ?? $0.id == "\(entry.peer)" } == true
             let text =
                 switch entry.verdict {
+                case _ where isHolder && !decision.chosen.contains(entry.peer):
+                    "keeps the file that an earlier upload or repair has placed here"
                 case .notAllowed where isRepair != false: "not a candidate for this repair or move"
                 case .chosen where isRepair != false: "chosen for the new file"
                 default: entry.verdict.description

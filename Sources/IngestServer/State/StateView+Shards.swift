@@ -35,6 +35,46 @@ extension StateView {
             }
         }
     }
+
+    /// The shards of a draft's writes. A draft has neither a root nor a cluster DAG.
+    func shardTable(of draft: Draft, in dataset: Dataset) async throws -> ShardTable {
+        var (shards, seen) = ([ShardTable.Shard](), Set<String>())
+        for write in draft.writes {
+            var (start, count) = (0, Self.shardsPerRead)
+            while count == Self.shardsPerRead {
+                let slice = try await read { [start] state in
+                    state.shards(ofUpload: write.id, from: start, limit: Self.shardsPerRead).map {
+                        ShardTable.Shard($0, number: 0, in: state, offline: unreadable)
+                    }
+                }
+                (start, count) = (start + slice.count, slice.count)
+                shards += slice.filter { seen.insert($0.cid).inserted }
+            }
+        }
+        for number in shards.indices { shards[number].number = number }
+        let policy = draft.writes.last?.policy
+        var table = ShardTable(
+            root: "", clusterDAG: "", name: dataset.name,
+            replicationFactorMin: policy?.replicationMin ?? 0,
+            replicationFactorMax: policy?.replicationMax ?? 0, shards: shards)
+        table.health = try await read { $0.census(of: draft, offline: unreadable).health.rawValue }
+        return table
+    }
+}
+
+extension ShardTable.Shard {
+    fileprivate init(
+        _ record: ShardRecord, number: Int, in state: PinsetState, offline: Set<PeerID>
+    ) {
+        self.init(
+            number: number, cid: record.description.cid.description,
+            blocks: UInt64(record.description.blockCount),
+            payloadBytes: UInt64(record.description.payloadByteCount),
+            fileBytes: UInt64(record.description.fileByteCount),
+            peers: ShardTable.Copy.holders(of: record, in: state, offline: offline))
+        compressedBytes = record.description.compressedByteCount.map { UInt64($0) }
+        erasure = record.codings.first?.scheme.description
+    }
 }
 
 extension ShardTable {
@@ -45,14 +85,7 @@ extension ShardTable {
         let records = state.shards(
             ofUpload: root.upload, from: min(first, root.shardCount), limit: limit)
         let shards = records.enumerated().map { position, record -> Shard in
-            var shard = Shard(
-                number: first + position, cid: record.description.cid.description,
-                blocks: UInt64(record.description.blockCount),
-                payloadBytes: UInt64(record.description.payloadByteCount),
-                fileBytes: UInt64(record.description.fileByteCount),
-                peers: Copy.holders(of: record, in: state, offline: offline))
-            shard.compressedBytes = record.description.compressedByteCount.map { UInt64($0) }
-            shard.erasure = record.codings.first?.scheme.description
+            var shard = Shard(record, number: first + position, in: state, offline: offline)
             let census = state.census(ofShard: record, in: root, offline: offline)
             shard.state = Copies(census)
             if census.misplaced > 0 { shard.isMisplaced = true }

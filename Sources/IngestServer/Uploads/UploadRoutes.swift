@@ -187,6 +187,11 @@ struct UploadRoutes: Sendable {
         var answer = PlanAnswer(shards: [])
         answer.shardSize = UInt64(options.shardLimitByteCount ?? 0)
         if owners.contains(where: { $0 != $1 }) { answer.disks = [] }
+        if options.policy.erasure != nil {
+            answer.erasure = sizes.map {
+                options.policy.redundancy.forShard(fileByteCount: $0).scheme?.description
+            }
+        }
         var slice = TimeSlice()
         for (number, byteCount) in sizes.enumerated() {
             try await slice.yieldIfElapsed()

@@ -55,11 +55,17 @@ package enum CatalogCommand: Equatable, Sendable {
     /// Needs cluster version 4.
     case importing(ImportCommand)
     case takeIn(LateChange)
+    /// Gives paths of a dataset's bucket the present time, or that of an event that is to follow.
+    /// Needs cluster version 6.
+    case redate(DatasetID, paths: [[UInt8]], at: Reversions.Cause?)
+    /// `amendAttributes`, refused unless its basis is still current. Needs cluster version 6.
+    case mergeAttributes(ClaimID, AttributeChange)
 
     var requiredVersion: Int {
         switch self {
         case .claimRoot(_, let options, _), .openAndReserve(_, let options, _):
-            options.compresses ? 4 : options.request?.requiredVersion ?? 3
+            max(options.compresses ? 4 : 3, options.request?.requiredVersion ?? 3)
+        case .redate, .mergeAttributes, .importing(.throttled): 6
         case .changeDataset(_, let change) where change.compresses != nil: 4
         case .sealLastShard, .claimVersion, .setAttributes, .amendAttributes: 4
         case .importing: 4
@@ -80,6 +86,12 @@ extension PinsetState {
             return .claimed(try claimRoot(root, options, intent: intent, attributes: attributes))
         case .setAttributes(let id, let change): try setAttributes(of: id, change)
         case .amendAttributes(let id, let change): try amendAttributes(of: id, change)
+        case .mergeAttributes(let id, let change):
+            guard claim(id)?.currentAttributes?.id == change.basis else {
+                throw .catalog(.claimChanged)
+            }
+            try amendAttributes(of: id, change)
+        case .redate(let id, let paths, let cause): try redate(paths, of: id, at: cause)
         case .updateClaims(let ids, let change, let mayRemove):
             try update(try existingClaims(ids), change, mayRemove: mayRemove)
         case .removeClaims(let ids, let end, let kept):

@@ -43,11 +43,14 @@ package struct ClaimRequest: Equatable, Sendable {
     package var deferred: DatasetPolicy?
     /// The upload's `compresses` becomes the dataset's. Needs cluster version 4.
     package var setsCompression = false
+    /// Makes a version even if the newest one has the same root. Needs cluster version 6.
+    package var isNewVersion = false
 
     package init() {}
 
     var requiredVersion: Int {
-        dataset != nil || isRemoval || isEdit || conflictCount != nil || deferred != nil
+        if isNewVersion { return 6 }
+        return dataset != nil || isRemoval || isEdit || conflictCount != nil || deferred != nil
             || setsCompression ? 4 : 3
     }
 

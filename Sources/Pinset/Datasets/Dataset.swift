@@ -29,6 +29,7 @@ package struct Dataset: Equatable, Sendable {
     var isProvisional = false
     /// The required redundancy has risen, and some shards may not have reached it yet.
     var isRaised = false
+    package var reversions = Reversions()
     package var changes = ChangeHistory()
 
     /// Whether deleting the dataset would forget version numbers, retention rules or `--lock-for`.

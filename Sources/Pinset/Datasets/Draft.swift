@@ -11,6 +11,9 @@ package struct DraftID: Hashable, Comparable, Sendable {
         self.name = name
     }
 
+    /// The draft that a dataset's own bucket writes to.
+    package static let objects = "s3"
+
     /// An internal draft is never committed or listed, and is deleted with its dataset.
     package var isInternal: Bool { name.hasPrefix(".") }
     /// A table is an internal draft that describes the versions of its dataset.

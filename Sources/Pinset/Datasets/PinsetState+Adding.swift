@@ -20,7 +20,8 @@ extension PinsetState {
                 $0.isLive && $0.version == nil && $0.owner == owner
             }
         }
-        guard let id = dataset(writtenWith: options)?.id else { return nil }
+        guard options.request?.isNewVersion != true, let id = dataset(writtenWith: options)?.id
+        else { return nil }
         let selector = options.request?.number.map(VersionSelector.number) ?? .latest
         guard let claim = version(selector, of: id), claim.root == root else { return nil }
         // Retention keeps a batch as a whole, so each of its roots needs a version in it.

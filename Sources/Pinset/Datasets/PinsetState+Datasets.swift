@@ -172,6 +172,7 @@ extension PinsetState {
     mutating func settle(_ claims: [Claim]) -> UnpinnedRoots {
         for id in Set(claims.compactMap(\.version?.dataset)).sorted() {
             if dataset(id)?.isRemoved == true, catalog.isEmpty(id) { deleteDataset(id) }
+            noteNewestVersion(of: id, afterChanging: claims)
             noteChange(of: id)
             updateDraftPolicies(of: id)
         }

@@ -117,6 +117,7 @@ extension PinsetState {
         }
         guard var draft = draft(id), sequence == nil || sequence == draft.writes.last?.sequence
         else { throw .catalog(.draftChanged) }
+        noteDiscard(of: draft)
         draft.writes = []
         save(draft)
         if dataset(id.dataset)?.isProvisional == true, catalog.holdsNoData(id.dataset) {

@@ -10,6 +10,8 @@ package struct Resolution: Equatable, Sendable {
     package var claim: Claim?
     /// Without a leading slash; empty for the root itself.
     package var path = ""
+    /// The reference is a dataset's name without a version.
+    package var isLive = false
 }
 
 /// Why a reference means no root.
@@ -109,7 +111,8 @@ extension PinsetState {
             let claim = version(selector, of: dataset.id, in: scope)
         else { throw .unknownVersion(name: name, selector) }
         return Resolution(
-            root: claim.root, name: name, owner: owner, claim: claim, path: reading.path)
+            root: claim.root, name: name, owner: owner, claim: claim, path: reading.path,
+            isLive: reading.selector == nil)
     }
 
     /// An exact name wins over the same owner's `NAME@VERSION`, unless that version is locked. It

@@ -68,6 +68,7 @@ extension ClaimRequest: WireValue {
         fields.put("conflicts", optional: conflictCount)
         fields.put("deferred", optional: deferred)
         fields.put("setsCompression", flag: setsCompression)
+        fields.put("newVersion", flag: isNewVersion)
         return fields.wire
     }
 
@@ -91,6 +92,7 @@ extension ClaimRequest: WireValue {
         conflictCount = try fields.takeSerial("conflicts")
         deferred = try fields.takeOptional("deferred")
         setsCompression = try fields.takeOptional("setsCompression") ?? false
+        isNewVersion = try fields.takeOptional("newVersion") ?? false
         try fields.finish()
     }
 }
@@ -108,6 +110,7 @@ extension Dataset: WireValue {
         fields.put("removed", flag: isRemoved)
         fields.put("provisional", flag: isProvisional)
         fields.put("raised", flag: isRaised)
+        fields.put("reversions", optional: reversions == Reversions() ? nil : reversions)
         changes.put(into: &fields)
         return fields.wire
     }
@@ -128,6 +131,7 @@ extension Dataset: WireValue {
         isRemoved = try fields.takeOptional("removed") ?? false
         isProvisional = try fields.takeOptional("provisional") ?? false
         isRaised = try fields.takeOptional("raised") ?? false
+        reversions = try fields.takeOptional("reversions") ?? Reversions()
         changes = try ChangeHistory(from: &fields)
         try fields.finish()
     }

@@ -40,6 +40,9 @@ extension CatalogCommand: WireValue {
             case .amendAttributes(let id, let change): [23.wire, id.wire, change.wire]
             case .importing(let command): [38.wire, command.wire]
             case .takeIn(let change): [39.wire, change.wire]
+            case .redate(let id, let paths, let cause):
+                [40.wire, id.wire, paths.map(WirePath.init).wire, cause?.wire ?? .null]
+            case .mergeAttributes(let id, let change): [41.wire, id.wire, change.wire]
             }
         return .array(items)
     }
@@ -78,6 +81,11 @@ extension CatalogCommand: WireValue {
         case 23: self = try .amendAttributes(values.take(), values.take())
         case 38: self = try .importing(values.take())
         case 39: self = try .takeIn(values.take())
+        case 40:
+            self = try .redate(
+                values.take(), paths: (values.take() as [WirePath]).map(\.bytes),
+                at: values.takeNullable())
+        case 41: self = try .mergeAttributes(values.take(), values.take())
         case 30:
             self = try .lockClaims(
                 values.take(), until: values.take(),

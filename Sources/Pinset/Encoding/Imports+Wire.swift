@@ -16,6 +16,8 @@ extension ImportCommand: WireValue {
             case .fail(let id, let lease, let code, let message):
                 [6.wire, id.wire, lease?.wire ?? .null, code.wire, message.wire]
             case .cancel(let id): [7.wire, id.wire]
+            case .throttled(let id, let lease, let reason):
+                [8.wire, id.wire, lease.wire, reason?.wire ?? .null]
             }
         return .array(items)
     }
@@ -36,6 +38,9 @@ extension ImportCommand: WireValue {
                 values.take(), lease: values.takeNullable(), code: values.take(),
                 message: values.take())
         case 7: self = try .cancel(values.take())
+        case 8:
+            self = try .throttled(
+                values.take(), lease: values.take(), reason: values.takeNullable())
         case let number: throw .unknownTag(what: "import command", tag: UInt64(number.magnitude))
         }
         try values.finish()

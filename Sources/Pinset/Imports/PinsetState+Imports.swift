@@ -16,6 +16,8 @@ package enum ImportCommand: Equatable, Sendable {
     case fail(String, lease: UploadID?, code: String, message: String)
     /// Ends the job if it is running, and discards its draft.
     case cancel(String)
+    /// Shows why a task waits, or with `nil` that it no longer does. Needs cluster version 6.
+    case throttled(String, lease: UploadID, reason: String?)
 }
 
 /// The jobs, by ID.
@@ -64,6 +66,10 @@ extension PinsetState {
         case .progress(let id, let lease, let progress):
             var (job, index) = try leased(id, lease)
             job.leases[index].progress = progress
+            save(job)
+        case .throttled(let id, let lease, let reason):
+            var job = try leased(id, lease).0
+            job.lastError = reason
             save(job)
         case .complete(let id, let lease, let write, let report):
             try completeTask(of: id, lease: lease, write, report)

@@ -185,7 +185,7 @@ extension PinsetState {
         }
     }
 
-    private func checkRoomForUpload(
+    package func checkRoomForUpload(
         _ byteCount: Int, _ options: UploadOptions
     ) throws(Refusal) {
         let access = reserveAccess(of: options)

@@ -42,9 +42,18 @@ package enum BucketName {
 
     /// The ways to read `NAME--VERSION`, longest name first. Names and tags may contain `--`.
     package static func versionReadings(of bucket: String) -> [(name: String, version: String)] {
-        let (bytes, hyphen) = (Array(bucket.utf8), UInt8(ascii: "-"))
-        return bytes.indices.dropFirst().dropLast(2).reversed()
-            .filter { bytes[$0] == hyphen && bytes[$0 + 1] == hyphen }
-            .map { (bytes[..<$0].lossyText, bytes[($0 + 2)...].lossyText) }
+        halves(of: bucket, around: "--")
+    }
+
+    /// The ways to read `NAME_draft_JOB`. CreateBucket makes no name with an underscore.
+    package static func draftReadings(of bucket: String) -> [(name: String, draft: String)] {
+        halves(of: bucket, around: "_draft_")
+    }
+
+    private static func halves(of bucket: String, around separator: String) -> [(String, String)] {
+        let (bytes, count) = (Array(bucket.utf8), separator.utf8.count)
+        return bytes.indices.dropFirst().dropLast(count).reversed()
+            .filter { bytes[$0...].starts(with: separator.utf8) }
+            .map { (bytes[..<$0].lossyText, bytes[($0 + count)...].lossyText) }
     }
 }

@@ -4,8 +4,8 @@ import S3Protocol
 
 /// What a bucket's name means to a caller.
 enum Bucket: Sendable {
-    /// The newest version with the draft `s3` over it.
-    case current(Dataset)
+    /// The newest version with a draft over it.
+    case current(Dataset, draft: String)
     case version(Claim, of: Dataset)
     case root(RootRecord)
 
@@ -14,7 +14,7 @@ enum Bucket: Sendable {
 
     /// A CID always means a root. Otherwise the caller's own dataset wins, and among the datasets of
     /// one owner, an exact name wins over `NAME--VERSION`, unless that version is locked. No owner
-    /// can shadow another's version.
+    /// can shadow another's version. `NAME_draft_JOB` is a draft only if it means nothing else.
     ///
     /// - Returns: `nil` if there is no such bucket, or the token may not see it.
     init?(named name: String, for token: TokenRecord?, in state: PinsetState) throws {
@@ -24,7 +24,8 @@ enum Bucket: Sendable {
             return
         }
         var meanings =
-            try Self.dataset(named: name, for: token, in: state).map { [Self.current($0)] } ?? []
+            try Self.dataset(named: name, for: token, in: state)
+            .map { [Self.current($0, draft: DraftID.objects)] } ?? []
         func isOwn(_ bucket: Bucket) -> Bool { bucket.dataset?.owner == token?.owner }
         for reading in BucketName.versionReadings(of: name) {
             guard let selector = VersionSelector(reading.version) else { continue }
@@ -38,13 +39,17 @@ enum Bucket: Sendable {
             }
         }
         // Any token can create a bucket, so one without versions does not compete with a version.
-        if meanings.count > 1, case .current(let dataset) = meanings[0], !isOwn(meanings[0]),
+        if meanings.count > 1, case .current(let dataset, _) = meanings[0], !isOwn(meanings[0]),
             state.versionCount(of: dataset.id).live == 0,
             meanings.allSatisfy({ $0.dataset?.id == dataset.id || $0.owner != meanings[0].owner })
         {
             meanings.removeFirst()
         }
-        guard let meaning = meanings.first(where: isOwn) ?? meanings.first else { return nil }
+        guard let meaning = meanings.first(where: isOwn) ?? meanings.first else {
+            guard let draft = try Self.draft(named: name, for: token, in: state) else { return nil }
+            self = draft
+            return
+        }
         guard isOwn(meaning) || meanings.allSatisfy({ $0.owner == meaning.owner }) else {
             throw Self.ambiguity(of: name)
         }
@@ -58,7 +63,7 @@ enum Bucket: Sendable {
 
     var dataset: Dataset? {
         switch self {
-        case .current(let dataset), .version(_, let dataset): dataset
+        case .current(let dataset, _), .version(_, let dataset): dataset
         case .root: nil
         }
     }
@@ -67,6 +72,21 @@ enum Bucket: Sendable {
 
     private var isLocked: Bool {
         if case .version(let claim, _) = self { claim.lockedUntil != nil } else { false }
+    }
+
+    /// Like any draft, it exists from its first write to its commit, but its bucket always does.
+    private static func draft(named name: String, for token: TokenRecord?, in state: PinsetState)
+        throws -> Bucket?
+    {
+        // Before that version, only the draft `s3` keeps attributes.
+        guard state.clusterVersion >= 4 else { return nil }
+        for reading in BucketName.draftReadings(of: name) {
+            guard let dataset = try dataset(named: reading.name, for: token, in: state),
+                !DraftID(dataset: dataset.id, name: reading.draft).isInternal
+            else { continue }
+            return .current(dataset, draft: reading.draft)
+        }
+        return nil
     }
 
     private static func dataset(named name: String, for token: TokenRecord?, in state: PinsetState)
@@ -88,4 +108,12 @@ enum Bucket: Sendable {
             "the name '\(name)' has several owners; use one owner's token, or a root's CID as the "
                 + "bucket")
     }
+}
+
+/// A bucket that takes writes.
+struct DraftBucket: Sendable {
+    let dataset: Dataset
+    let draft: String
+
+    var bucket: Bucket { .current(dataset, draft: draft) }
 }

@@ -63,30 +63,32 @@ struct BucketStore: Sendable {
         return bucket
     }
 
-    /// The dataset of a bucket that the token may write to.
-    func writableDataset(_ name: String, for token: TokenRecord?) async throws -> Dataset {
+    /// A bucket that the token may write to.
+    func writableBucket(_ name: String, for token: TokenRecord?) async throws -> DraftBucket {
         try await catchUp()
         // A write follows the bucket's creation in the log, so it need not wait for the disk here.
         var found = try await driver.read(.applied) { try Bucket(named: name, for: token, in: $0) }
         if found == nil { found = try await bucket(name, for: token) }
-        guard case .current(let dataset) = found else {
+        guard case .current(let dataset, let draft) = found else {
             throw S3Error(
                 .accessDenied, "the bucket '\(name)' is a fixed version, which is read-only")
         }
         guard token?.mayChange(name: dataset.name, owner: dataset.owner) != false else {
             throw S3Error(.accessDenied, "the bucket '\(name)' belongs to another owner")
         }
-        return dataset
+        return DraftBucket(dataset: dataset, draft: draft)
     }
 
-    /// The draft `s3` of a dataset, with its policy and CID options and the token's quota.
+    /// The draft of a bucket, with its dataset's policy and CID options and the token's quota.
     ///
     /// - Parameter token: `nil` also for a job of the daemon.
-    func destination(in dataset: Dataset, for token: TokenRecord?) async throws -> EditDestination {
-        var edit = EditParameters(.commit, name: dataset.name)
-        edit.draft = AttributeStore.objectDraft
+    func destination(in bucket: DraftBucket, for token: TokenRecord?) async throws
+        -> EditDestination
+    {
+        var edit = EditParameters(.commit, name: bucket.dataset.name)
+        edit.draft = bucket.draft
         return try await maker.destination(
-            for: edit, by: token, in: dataset, defaultCIDOptions: Self.defaultCIDOptions)
+            for: edit, by: token, in: bucket.dataset, defaultCIDOptions: Self.defaultCIDOptions)
     }
 
     /// Reads one of a dataset's drafts as of this peer's state. `body` may be repeated.
@@ -102,8 +104,8 @@ struct BucketStore: Sendable {
         -> Value
     {
         switch bucket {
-        case .current(let dataset):
-            return try await read(draft: AttributeStore.objectDraft, of: dataset) { snapshot in
+        case .current(let dataset, let draft):
+            return try await read(draft: draft, of: dataset) { snapshot in
                 let (holders, options) = try await origin(of: snapshot)
                 return try await body(
                     BucketView(

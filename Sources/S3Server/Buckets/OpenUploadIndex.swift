@@ -11,6 +11,7 @@ final class OpenUploadIndex: Sendable {
     struct Upload: Sendable {
         let id: String
         let key: [UInt8]
+        let target: String
         let checksum: MultipartChecksum?
         let initiated: WallTime
     }

@@ -7,7 +7,7 @@ extension S3Call {
 
     /// `PutObjectAcl` and `PutBucketAcl`, which can only confirm the ACL.
     func putACL() async throws -> Response {
-        _ = try await writableDataset()
+        _ = try await writableBucket()
         let acl = try await acl()
         try await withDocument { try acl.check(head, document: $0) }
         return Response(status: .ok)

@@ -62,8 +62,12 @@ extension S3Call {
             }
         }
         switch existing {
+        // Tools create a bucket before they write to it.
+        case .current(_, let draft) where draft != DraftID.objects:
+            _ = try await writableBucket()
+            tags = TagSet()
         // An admin could write to another owner's bucket, but must not take it for a new one.
-        case .current(let dataset)
+        case .current(let dataset, _)
         where token?.mayChange(name: name, owner: dataset.owner) != false
             && (token == nil || dataset.owner == nil || dataset.owner == token?.owner):
             break
@@ -71,6 +75,11 @@ extension S3Call {
             throw S3Error(
                 .bucketAlreadyExists, "'\(name)' is another owner's bucket, a version or a root")
         case nil:
+            if let reading = BucketName.draftReadings(of: name).first {
+                throw S3Error(
+                    .noSuchBucket,
+                    "a draft needs its dataset; create the bucket '\(reading.name.prefix(255))'")
+            }
             guard BucketName.isValid(name), Bucket.root(named: name) == nil else {
                 throw S3Error(
                     .invalidBucketName,
@@ -140,6 +149,20 @@ extension S3Call {
         }
         await store.maker.peer.facts.record()
         return Response(status: .noContent)
+    }
+
+    /// For the calls that change the dataset itself.
+    func writableDataset() async throws -> Dataset {
+        let target = try await writableBucket()
+        guard
+            target.dataset.name == request.bucket
+                || BucketName.draftReadings(of: request.bucket).isEmpty
+        else {
+            throw S3Error(
+                .invalidRequest,
+                "the bucket is a draft; address its dataset, or use `ingest-cli draft discard`")
+        }
+        return target.dataset
     }
 
     /// The empty documents mean the default region, and that objects have no versions.

@@ -23,8 +23,8 @@ private struct SelectedParts: Sendable {
 extension S3Call {
     /// Repeating a completion succeeds for as long as the object is the one that it created.
     func completeMultipartUpload() async throws -> Response {
-        let dataset = try await writableDataset()
-        let write = try ObjectWrite(request, in: dataset, store: store)
+        let target = try await writableBucket()
+        let write = try ObjectWrite(request, in: target, store: store)
         return try await withDocument {
             try await complete(MultipartCompletion(head, document: $0), as: write)
         }
@@ -33,20 +33,20 @@ extension S3Call {
     private func complete(_ completion: MultipartCompletion, as write: ObjectWrite) async throws
         -> Response
     {
-        let dataset = write.dataset
-        let current = try await store.read(.current(dataset)) {
+        let target = write.target
+        let current = try await store.read(target.bucket) {
             try await $0.objects.object(at: request.key)
         }
         if let attributes = current?.attributes, attributes.uploadID == request.uploadID,
             attributes.etag == completion.etag
         {
-            try await discardParts(of: dataset)
+            try await discardParts(of: target.dataset)
             return .xml(result(attributes))
         }
-        let selected = try await select(completion, in: dataset)
+        let selected = try await select(completion, in: target)
         let sizes = selected.files.map { Int(clamping: $0.fileByteCount) }
         try write.checkKey(forContentOf: sizes.reduce(0, +))
-        let importer = try await importer(for: dataset)
+        let importer = try await importer(for: target)
         let aligned = try importer.alignedCount(
             of: selected.files, reusableCount: selected.reusableCount(with: importer.cidOptions))
         let isLong =
@@ -65,18 +65,18 @@ extension S3Call {
                         holders: selected.holders
                     ) { write.changes(setting: $0, selected.attributes, time: now) }
                 } refresh: {
-                    selected = try await select(completion, in: dataset)
+                    selected = try await select(completion, in: target)
                 }
             }
-            try await discardParts(of: dataset)
+            try await discardParts(of: target.dataset)
             return result(selected.attributes)
         }
     }
 
-    private func select(_ completion: MultipartCompletion, in dataset: Dataset) async throws
+    private func select(_ completion: MultipartCompletion, in target: DraftBucket) async throws
         -> SelectedParts
     {
-        try await readUpload(of: dataset) { upload, snapshot in
+        try await readUpload(of: target) { upload, snapshot in
             let stored = try await MultipartUpload.parts(
                 in: snapshot, limit: S3Limits.partNumbers.count)
             let byNumber = Dictionary(stored.map { ($0.number, $0) }) { first, _ in first }

@@ -13,17 +13,16 @@ extension S3Call {
         .operationAborted, "the object changed during the request; retry")
 
     /// A large file keeps its blocks if both datasets have the same CID options. Anything else is
-    /// imported again, so that the copy has the CID that an upload would give it.
+    /// imported again, so that the copy has the CID that an upload would give it. A copy onto itself
+    /// only amends the attributes, so the file keeps its mode and modification time.
     func copyObject() async throws -> Response {
         let source = try S3Protocol.CopySource(head)
         let algorithm = try head["x-amz-checksum-algorithm"].map(ChecksumAlgorithm.init(named:))
-        let dataset = try await writableDataset()
-        let write = try ObjectWrite(request, in: dataset, store: store)
+        let target = try await writableBucket()
+        let write = try ObjectWrite(request, in: target, store: store)
         let (object, view, key) = try await open(source)
-        guard
-            source.replacesMetadata || source.replacesTags || algorithm != nil
-                || (source.bucket, key) != (request.bucket, request.key)
-        else {
+        let isSelf = (source.bucket, key) == (request.bucket, request.key)
+        guard source.replacesMetadata || source.replacesTags || algorithm != nil || !isSelf else {
             throw S3Error(
                 .invalidRequest, "a copy of an object to itself must replace its metadata or tags")
         }
@@ -31,9 +30,11 @@ extension S3Call {
         var attributes = object.attributes
         if source.replacesMetadata { attributes.headers = try ObjectAttributes(of: head).headers }
         if source.replacesTags { attributes.tags = try ObjectAttributes(of: head).tags }
-        let importer = try await importer(for: dataset)
+        let importer = try await importer(for: target)
+        let amends = try await store.driver.read { isSelf && $0.clusterVersion >= 5 }
         let keepsBlocks =
-            object.byteCount > SmallFile.byteLimit && view.cidOptions == importer.cidOptions
+            object.byteCount > SmallFile.byteLimit
+            && (amends || view.cidOptions == importer.cidOptions)
             && (algorithm == nil || algorithm == attributes.checksum?.algorithm)
         let isLong = !keepsBlocks && object.byteCount > Self.longWorkByteCount
         if isLong { try await write.check(in: importer.destination) }
@@ -45,6 +46,25 @@ extension S3Call {
                 try await store.drafts.writer.write(
                     DraftRequest(write.changes(setting: nil, copied, time: time)),
                     to: importer.destination)
+            } else if amends {
+                if !keepsBlocks {
+                    let summary = try await read(
+                        0..<object.byteCount, of: object, in: view,
+                        algorithm: algorithm ?? attributes.checksum?.algorithm
+                    ) { _ in }
+                    (copied.etag, copied.checksum, time) = (summary.etag, summary.checksum, now)
+                    (copied.uploadID, copied.parts) = (nil, nil)
+                }
+                let changes = self.changes(to: object, amends: true) {
+                    [copied, time] record, view in
+                    try await write.checkConditions(in: view)
+                    let kept = record.attributes.filter {
+                        AttributeMerge.privateKeys.contains($0.key)
+                    }
+                    record = PathRecord(time: time, attributes: copied.stored.merging(kept) { $1 })
+                }
+                try await store.drafts.writer.write(DraftRequest(changes), to: importer.destination)
+                file = object.file
             } else if keepsBlocks {
                 file = try await borrow(object, at: key, in: source.bucket, view, importer) {
                     write.changes(setting: $0, attributes, time: time)
@@ -125,19 +145,27 @@ extension S3Call {
     ) async throws -> (file: TreeEntry, summary: BodySummary) {
         try await importer.importFile(
             byteCount: range.count,
-            content: { sink in
-                var hasher = ContentHasher(algorithm)
-                func take(_ piece: ByteBuffer) async throws {
-                    piece.withUnsafeReadableBytes { hasher.update($0) }
-                    try await sink(piece)
-                }
-                if let file = object.file, object.literal == nil {
-                    try await FileSource(file: file, content: view.content).read(range, into: take)
-                } else {
-                    try await take(ByteBuffer(bytes: (object.literal ?? [])[range]))
-                }
-                return hasher.finish()
-            }, changes: changes)
+            content: {
+                try await read(range, of: object, in: view, algorithm: algorithm, into: $0)
+            },
+            changes: changes)
+    }
+
+    private func read(
+        _ range: Range<Int>, of object: StoredObject, in view: BucketView,
+        algorithm: ChecksumAlgorithm?, into sink: FileImporter.Sink
+    ) async throws -> BodySummary {
+        var hasher = ContentHasher(algorithm)
+        func take(_ piece: ByteBuffer) async throws {
+            piece.withUnsafeReadableBytes { hasher.update($0) }
+            try await sink(piece)
+        }
+        if let file = object.file, object.literal == nil {
+            try await FileSource(file: file, content: view.content).read(range, into: take)
+        } else {
+            try await take(ByteBuffer(bytes: (object.literal ?? [])[range]))
+        }
+        return hasher.finish()
     }
 
     /// Writes an object's file with the blocks that it has in `view`.

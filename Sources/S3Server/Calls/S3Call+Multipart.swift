@@ -8,14 +8,17 @@ import S3Protocol
 
 extension S3Call {
     func createMultipartUpload() async throws -> Response {
+        let (attributes, checksum) = (
+            try ObjectAttributes(of: head), try MultipartChecksum(of: head)
+        )
+        let target = try await writableBucket()
         let upload = MultipartUpload(
-            key: request.key, attributes: try ObjectAttributes(of: head),
-            checksum: try MultipartChecksum(of: head), now: .wallClock())
-        let dataset = try await writableDataset()
-        let destination = try await store.destination(in: dataset, for: token)
-        try await ObjectWrite(request, in: dataset, store: store).check(in: destination)
+            key: request.key, target: target.draft, attributes: attributes, checksum: checksum,
+            now: .wallClock())
+        let destination = try await store.destination(in: target, for: token)
+        try await ObjectWrite(request, in: target, store: store).check(in: destination)
         let openCount = try await store.driver.read {
-            MultipartUpload.count(among: $0.draftNames(of: dataset.id))
+            MultipartUpload.count(among: $0.draftNames(of: target.dataset.id))
         }
         guard openCount < MultipartUpload.limit else {
             throw S3Error(
@@ -54,24 +57,24 @@ extension S3Call {
     }
 
     func abortMultipartUpload() async throws -> Response {
-        let dataset = try await writableDataset()
+        let target = try await writableBucket()
         try await MultipartUpload.checkExists(
-            request.uploadID, key: request.key, of: dataset, in: store)
+            request.uploadID, key: request.key, of: target, in: store)
         try await store.maker.checkRoom()
-        try await discardParts(of: dataset)
+        try await discardParts(of: target.dataset)
         return Response(status: .noContent)
     }
 
     func listParts() async throws -> Response {
         let marker = try head.number("part-number-marker") ?? 0
         let limit = min(try head.number("max-parts") ?? .max, S3Limits.pageSize)
-        let dataset = try await datasetWithUploads()
-        return try await readUpload(of: dataset) { upload, snapshot in
+        let target = try await bucketWithUploads()
+        return try await readUpload(of: target) { upload, snapshot in
             let parts = try await MultipartUpload.parts(
                 in: snapshot, after: marker, limit: limit + 1)
             return .xml("ListPartsResult") { xml in
                 add(upload, to: &xml)
-                add(detailsOf: dataset, upload.checksum, to: &xml)
+                add(detailsOf: target.dataset, upload.checksum, to: &xml)
                 xml.add("PartNumberMarker", marker)
                 xml.add("NextPartNumberMarker", parts.prefix(limit).last?.number ?? marker)
                 xml.add("MaxParts", limit)
@@ -90,11 +93,12 @@ extension S3Call {
     }
 
     func listMultipartUploads() async throws -> Response {
-        let (query, dataset) = (try ListingQuery(request), try await datasetWithUploads())
+        let (query, target) = (try ListingQuery(request), try await bucketWithUploads())
         let afterID = head.parameter("upload-id-marker")?.lossyText ?? ""
         var items: [(key: [UInt8], upload: OpenUploadIndex.Upload?)] = []
         let start = query.prefix.lexicographicallyPrecedes(query.after) ? query.after : query.prefix
-        for upload in try await uploads(of: dataset).suffix(from: start, by: \.key) {
+        for upload in try await uploads(of: target.dataset).suffix(from: start, by: \.key)
+        where upload.target == target.draft {
             guard upload.key.starts(with: query.prefix), items.count <= query.limit else { break }
             let group = query.commonPrefix(of: upload.key)
             let key = group ?? upload.key
@@ -121,7 +125,7 @@ extension S3Call {
                     $0.add("Key", key: upload.key)
                     $0.add("UploadId", upload.id)
                     $0.add("Initiated", upload.initiated.documentText)
-                    add(detailsOf: dataset, upload.checksum, to: &$0)
+                    add(detailsOf: target.dataset, upload.checksum, to: &$0)
                 }
             }
         }
@@ -132,17 +136,19 @@ extension S3Call {
         guard let number = try request.partNumber() else {
             throw S3Error(.invalidArgument, "partNumber is required")
         }
-        let dataset = try await writableDataset()
-        let upload = try await readUpload(of: dataset) { upload, _ in upload }
-        let importer = try await importer(for: dataset, draft: upload.draft)
+        let target = try await writableBucket()
+        let upload = try await readUpload(of: target) { upload, _ in upload }
+        let importer = try await importer(for: target, draft: upload.draft)
         return (upload, number, importer)
     }
 
     func readUpload<Value>(
-        of dataset: Dataset, _ body: (MultipartUpload, DraftSnapshot) async throws -> Value
+        of target: DraftBucket, _ body: (MultipartUpload, DraftSnapshot) async throws -> Value
     ) async throws -> Value {
-        try await MultipartUpload.read(
-            request.uploadID, key: request.key, of: dataset, in: store, body)
+        try await MultipartUpload.read(request.uploadID, of: target.dataset, in: store) {
+            try $0.check(key: request.key, in: target)
+            return try await body($0, $1)
+        }
     }
 
     func discardParts(of dataset: Dataset) async throws {
@@ -155,13 +161,13 @@ extension S3Call {
     }
 
     /// A token that may list a bucket's objects may also list its uploads.
-    private func datasetWithUploads() async throws -> Dataset {
-        guard case .current(let dataset) = try await bucket() else {
+    private func bucketWithUploads() async throws -> DraftBucket {
+        guard case .current(let dataset, let draft) = try await bucket() else {
             throw S3Error(
                 .accessDenied,
                 "the bucket '\(request.bucket)' is a fixed version, which has no uploads")
         }
-        return dataset
+        return DraftBucket(dataset: dataset, draft: draft)
     }
 
     /// By key, and then by age.
@@ -171,10 +177,10 @@ extension S3Call {
             of: dataset.id, among: drafts, ids: MultipartUpload.ids(among:)
         ) { id in
             do {
-                return try await MultipartUpload.read(id, key: nil, of: dataset, in: store) {
+                return try await MultipartUpload.read(id, of: dataset, in: store) {
                     upload, _ in
                     .init(
-                        id: id, key: upload.key, checksum: upload.checksum,
+                        id: id, key: upload.key, target: upload.target, checksum: upload.checksum,
                         initiated: upload.initiated)
                 }
             } catch let error as S3Error where error.code == .noSuchUpload {

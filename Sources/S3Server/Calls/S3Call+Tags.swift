@@ -15,9 +15,9 @@ extension S3Call {
 
     /// `PutObjectTagging` and `DeleteObjectTagging`. The object keeps its CID, ETag and time.
     func setObjectTags() async throws -> Response {
-        let dataset = try await writableDataset()
+        let target = try await writableBucket()
         let tags = try await receiveTags(limit: S3Limits.objectTagCount)
-        let (object, view) = try await store.read(.current(dataset)) { view in
+        let (object, view) = try await store.read(target.bucket) { view in
             let object = try await view.object(at: request.key)
             return (object, view)
         }
@@ -26,8 +26,10 @@ extension S3Call {
         else { return done }
         // Earlier versions cannot read an amendment, so they get the whole object again.
         let amends = try await store.driver.read { $0.clusterVersion >= 5 }
-        let changes = retagging(object, with: tags, amends: amends)
-        let importer = try await importer(for: dataset)
+        let changes = self.changes(to: object, amends: amends) { record, _ in
+            record.attributes[PathRecord.tagsKey] = tags.stored
+        }
+        let importer = try await importer(for: target)
         if amends || object.file == nil {
             try await store.drafts.writer.write(DraftRequest(changes), to: importer.destination)
         } else {
@@ -63,9 +65,10 @@ extension S3Call {
     }
 
     /// Reads the object again within the write, so that it cannot undo a concurrent one.
-    private func retagging(_ object: StoredObject, with tags: TagSet, amends: Bool)
-        -> DraftRequest.Changes
-    {
+    func changes(
+        to object: StoredObject, amends: Bool,
+        _ change: @escaping @Sendable (inout PathRecord, DraftView) async throws -> Void
+    ) -> DraftRequest.Changes {
         .planned { [key = request.key] view in
             let current = try await ObjectIndex(view: view).object(at: key)
             guard let current, current.file?.cid == object.file?.cid else {
@@ -75,7 +78,7 @@ extension S3Call {
             guard let entry = try await view.entry(at: path) else { throw Self.objectChanged }
             // The record also has what S3 does not show, such as the stamp of an import.
             var record = try await view.record(of: entry)
-            record.attributes[PathRecord.tagsKey] = tags.stored
+            try await change(&record, view)
             if current.file == nil {
                 // A directory is an object only while it has attributes.
                 var marker = ObjectAttributes()

@@ -40,9 +40,9 @@ extension S3Call {
         -> (response: Response, etag: String)
     {
         var attributes = try ObjectAttributes(of: head)
-        let dataset = try await writableDataset()
-        let write = try ObjectWrite(request, in: dataset, store: store)
-        let importer = try await importer(for: dataset)
+        let target = try await writableBucket()
+        let write = try ObjectWrite(request, in: target, store: store)
+        let importer = try await importer(for: target)
         func changes(_ file: TreeEntry?, _ summary: BodySummary) -> DraftRequest.Changes {
             (attributes.etag, attributes.checksum) = (summary.etag, summary.checksum)
             return write.changes(setting: file, attributes, time: now)
@@ -72,18 +72,18 @@ extension S3Call {
 
     func deleteObject() async throws -> Response {
         let object = Deletion.Target(request)
-        if let failure = try await delete([object], in: writableDataset())[0] { throw failure }
+        if let failure = try await delete([object], in: writableBucket())[0] { throw failure }
         return Response(status: .noContent)
     }
 
     /// All keys are deleted by one write, so a failure of that write fails the request.
     func deleteObjects() async throws -> Response {
-        let dataset = try await writableDataset()
-        return try await withDocument { try await perform(Deletion(document: $0), in: dataset) }
+        let target = try await writableBucket()
+        return try await withDocument { try await perform(Deletion(document: $0), in: target) }
     }
 
-    private func perform(_ deletion: Deletion, in dataset: Dataset) async throws -> Response {
-        let failures = try await delete(deletion.objects, in: dataset)
+    private func perform(_ deletion: Deletion, in target: DraftBucket) async throws -> Response {
+        let failures = try await delete(deletion.objects, in: target)
         for (object, failure) in zip(deletion.objects, failures) where failure == nil {
             store.services.logWrite("s3:DeleteObjects " + request.path(of: object.key), id: id)
         }
@@ -100,15 +100,15 @@ extension S3Call {
         }
     }
 
-    func importer(for dataset: Dataset, draft: String? = nil) async throws -> FileImporter {
-        let destination = try await store.destination(in: dataset, for: token)
+    func importer(for target: DraftBucket, draft: String? = nil) async throws -> FileImporter {
+        let destination = try await store.destination(in: target, for: token)
         return FileImporter(
             store: store, destination: draft.map(destination.inInternalDraft) ?? destination,
             token: token)
     }
 
     /// - Returns: For each object, why it was not deleted.
-    private func delete(_ targets: [Deletion.Target], in dataset: Dataset) async throws
+    private func delete(_ targets: [Deletion.Target], in target: DraftBucket) async throws
         -> [S3Error?]
     {
         let time = now
@@ -130,7 +130,7 @@ extension S3Call {
         }
         var request = DraftRequest(plan)
         request.ignoresMissing = true
-        let destination = try await store.destination(in: dataset, for: token).asRemoval
+        let destination = try await store.destination(in: target, for: token).asRemoval
         try await store.drafts.writer.write(request, to: destination)
         return outcome.withLock { $0 }
     }

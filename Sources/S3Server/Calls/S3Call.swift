@@ -5,6 +5,18 @@ import IngestServer
 import NIOCore
 import Pinset
 import S3Protocol
+import Synchronization
+
+/// The version that a request has read from. A tag or `latest` can mean another one next time.
+final class ServedVersion: Sendable {
+    let version = Mutex<Claim?>(nil)
+
+    func describe(in response: inout Response) {
+        guard let claim = version.withLock(\.self) else { return }
+        response["x-ingestd-version"] = claim.version?.number.description
+        response["x-ingestd-root"] = claim.root.description
+    }
+}
 
 /// An authenticated request. Its extensions are the calls.
 struct S3Call: Sendable {
@@ -24,16 +36,21 @@ struct S3Call: Sendable {
     let store: BucketStore
     /// As the client has addressed the bucket, with a final slash.
     let bucketURL: String
+    let served: ServedVersion
 
     var head: RequestHead { request.head }
     var now: Int64 { LogTime.wallClock().milliseconds }
 
     var objectURL: String { bucketURL + URIText.encode(request.key, keepingSlashes: true) }
 
-    func bucket() async throws -> Bucket { try await store.bucket(request.bucket, for: token) }
+    func bucket() async throws -> Bucket {
+        let bucket = try await store.bucket(request.bucket, for: token)
+        if case .version(let claim, _) = bucket { served.version.withLock { $0 = claim } }
+        return bucket
+    }
 
-    func writableDataset() async throws -> Dataset {
-        try await store.writableDataset(request.bucket, for: token)
+    func writableBucket() async throws -> DraftBucket {
+        try await store.writableBucket(request.bucket, for: token)
     }
 
     /// Applies a header that has the ID or the name of an owner.

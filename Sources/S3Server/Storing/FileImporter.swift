@@ -72,7 +72,7 @@ struct FileImporter: Sendable {
         return try await withLayer(expecting: byteCount, holding: []) { layer in
             let (file, summary) = try await runPipeline(into: layer, startingWith: [], content)
             // An object's conditions can depend on the view, so only a part skips the batch.
-            if byteCount != nil, destination.draft != AttributeStore.objectDraft {
+            if byteCount != nil, destination.draft.flatMap(MultipartUpload.id(ofDraft:)) != nil {
                 try await store.drafts.writer.write(
                     changes(file, summary), completing: layer, to: destination)
             } else {

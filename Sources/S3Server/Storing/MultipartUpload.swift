@@ -35,16 +35,21 @@ struct MultipartUpload: Sendable {
     /// Hexadecimal. IDs sort by the time at which their uploads began.
     let id: String
     let key: [UInt8]
+    /// The draft that gets the object.
+    let target: String
     let attributes: ObjectAttributes
     let checksum: MultipartChecksum?
     let initiated: WallTime
 
     var draft: String { Self.draft(ofUpload: id) }
 
-    init(key: [UInt8], attributes: ObjectAttributes, checksum: MultipartChecksum?, now: LogTime) {
+    init(
+        key: [UInt8], target: String, attributes: ObjectAttributes, checksum: MultipartChecksum?,
+        now: LogTime
+    ) {
         let words = [now.millisecondsSinceEpoch, .random(in: 0 ... .max), .random(in: 0 ... .max)]
         id = Hexadecimal.text(words.map(\.bigEndian).withUnsafeBytes { Array($0.dropFirst(2)) })
-        self.key = key
+        (self.key, self.target) = (key, target)
         self.attributes = attributes
         self.checksum = checksum
         initiated = WallTime(milliseconds: now.millisecondsSinceEpoch)
@@ -57,7 +62,7 @@ struct MultipartUpload: Sendable {
             let key = change.attributes["key"].flatMap(Hexadecimal.bytes)
         else { return nil }
         self.id = id
-        self.key = key
+        (self.key, target) = (key, change.attributes["draft"] ?? DraftID.objects)
         attributes = ObjectAttributes(stored: change.attributes)
         initiated = WallTime(milliseconds: UInt64(clamping: change.time))
         let algorithm = change.attributes["algorithm"].flatMap(ChecksumAlgorithm.init(rawValue:))
@@ -77,34 +82,39 @@ struct MultipartUpload: Sendable {
         drafts.all(withPrefix: draftPrefix).compactMap(id(ofDraft:))
     }
 
-    /// Reads the upload with this ID and key. `body` may be repeated.
+    /// Reads the upload with this ID. `body` may be repeated.
     static func read<Value>(
-        _ id: String, key: [UInt8]?, of dataset: Dataset, in store: BucketStore,
+        _ id: String, of dataset: Dataset, in store: BucketStore,
         _ body: (MultipartUpload, DraftSnapshot) async throws -> Value
     ) async throws -> Value {
         try await store.read(draft: draft(ofUpload: id), of: dataset) { snapshot in
-            guard let upload = try await MultipartUpload(id: id, in: snapshot.view),
-                key == nil || upload.key == key
+            guard let upload = try await MultipartUpload(id: id, in: snapshot.view)
             else { throw missing }
             return try await body(upload, snapshot)
         }
     }
 
     /// An upload whose description is lost exists for any key, so that it can be aborted.
-    static func checkExists(_ id: String, key: [UInt8], of dataset: Dataset, in store: BucketStore)
+    static func checkExists(
+        _ id: String, key: [UInt8], of bucket: DraftBucket, in store: BucketStore
+    )
         async throws
     {
-        try await store.read(draft: draft(ofUpload: id), of: dataset) { snapshot in
-            guard snapshot.draft != nil,
-                try await MultipartUpload(id: id, in: snapshot.view)?.key ?? key == key
-            else { throw missing }
+        try await store.read(draft: draft(ofUpload: id), of: bucket.dataset) { snapshot in
+            guard snapshot.draft != nil else { throw missing }
+            try await MultipartUpload(id: id, in: snapshot.view)?.check(key: key, in: bucket)
         }
+    }
+
+    func check(key: [UInt8], in bucket: DraftBucket) throws {
+        guard self.key == key, target == bucket.draft else { throw Self.missing }
     }
 
     /// The first change of the draft.
     func description() throws -> PathChange {
         var stored = attributes.stored
         stored["key"] = Hexadecimal.text(key)
+        stored["draft"] = target == DraftID.objects ? nil : target
         stored["algorithm"] = checksum?.algorithm.rawValue
         stored["type"] = checksum?.type.rawValue
         return PathChange(

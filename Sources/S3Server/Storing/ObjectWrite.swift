@@ -6,15 +6,15 @@ import S3Protocol
 /// A write of one object, with the conditions under which it may replace another.
 struct ObjectWrite: Sendable {
     let store: BucketStore
-    let dataset: Dataset
+    let target: DraftBucket
     let key: [UInt8]
     let conditions: Conditions
     let path: EditPath
     let isDirectory: Bool
 
-    init(_ request: S3Request, in dataset: Dataset, store: BucketStore) throws {
+    init(_ request: S3Request, in target: DraftBucket, store: BucketStore) throws {
         self.store = store
-        self.dataset = dataset
+        self.target = target
         key = request.key
         conditions = Conditions(request.head)
         (path, isDirectory) = try EditPath.of(key: key)
@@ -49,7 +49,7 @@ struct ObjectWrite: Sendable {
             .invalidArgument, "a key that ends in '/' is a directory and cannot have content")
     }
 
-    private func checkConditions(in view: DraftView) async throws {
+    func checkConditions(in view: DraftView) async throws {
         guard !conditions.isEmpty else { return }
         let current = try await ObjectIndex(view: view).object(at: key)
         try conditions.checkWrite(over: current.map { ($0.etag, $0.modified) })

@@ -80,7 +80,8 @@ struct BucketMaintenance: BackgroundWorker {
     }
 
     private func commit(_ dataset: Dataset) async throws {
-        var destination = try await store.destination(in: dataset, for: nil)
+        var destination = try await store.destination(
+            in: DraftBucket(dataset: dataset, draft: DraftID.objects), for: nil)
         var limited = destination
         limited.quotaByteCount = try await store.maker.owners.quota(of: dataset.owner)
         // The quota is checked only beforehand, because every pass would repeat a refused commit.

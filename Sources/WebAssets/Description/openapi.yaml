@@ -82,7 +82,7 @@ paths:
           application/x-tar: {schema: {type: string, format: binary}}
       responses:
         "200":
-          description: One JSON line per entry. The last line is the root; with a base it also has stored_bytes and reused_bytes, for CARs with several roots other_roots, for a tar with devices or FIFOs skipped_count and skipped (the first 100 paths), with compression the object compression (uncompressed_bytes and compressed_bytes of the new blocks), with a name dataset (an AddedVersion), and with a target edit (an Edit). With a target and no draft, its CID is the root of the new version. allocations names peers, and the root also has disks if its last shard is on any. The root has a warning if the data is spread over fewer hosts or zones than usual.
+          description: One JSON line per entry. The last line is the root; with a base it also has stored_bytes and reused_bytes, for CARs with several roots other_roots, for a tar with devices or FIFOs skipped_count and skipped (the first 100 paths), for a tar with mode 000 or with symlinks that leave it entry_warning, with compression the object compression (uncompressed_bytes and compressed_bytes of the new blocks), with a name dataset (an AddedVersion), and with a target edit (an Edit). With a target and no draft, its CID is the root of the new version. allocations names peers, and the root also has disks if its last shard is on any. The root has a warning if the data is spread over fewer hosts or zones than usual.
           content: {application/json: {}}
         4XX: &failure
           description: The request was rejected. The body describes the problem and how to fix it.
@@ -997,9 +997,11 @@ paths:
       description: >-
         Requires cluster version 4. It succeeds once for a version that was added with a version number.
         With amended-at and cluster version 5, it amends the attributes of the newest version instead.
+        With merge and cluster version 6, amendments of the two sides are merged object by object.
       security: [{token: [ingest]}]
       parameters:
         - *attributeBase
+        - {name: merge, in: query, description: 'Keep the amendments that were made here. The response then has the fields changed, conflicts and paths', schema: {type: boolean, default: false}}
         - {name: amended-at, in: query, description: When the original was amended, schema: {type: string, format: date-time}}
       requestBody:
         required: true
@@ -1154,6 +1156,22 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/DraftChanges'}}}
         4XX: *failure
         5XX: *unable
+  /drafts/shards:
+    get:
+      tags: [edits]
+      operationId: draftShards
+      summary: Get the shards of a draft's writes and their locations.
+      security: [{token: [read]}]
+      parameters:
+        - *editedName
+        - *owner
+        - *selectedDraft
+      responses:
+        "200":
+          description: 'As for /shards/{cid}, without a root.'
+          content: {application/json: {schema: {type: object, required: [shards]}}}
+        4XX: *failure
+        5XX: *unable
   /drafts/entries:
     get:
       tags: [edits]
@@ -1216,6 +1234,7 @@ paths:
       security: [{token: [ingest]}]
       parameters:
         - *selectedDraft
+        - {name: new-version, in: query, description: 'Make a version even if only S3 attributes have changed, also by an earlier commit. Requires cluster version 6', schema: {type: boolean, default: false}}
         - {name: skip-lost, in: query, description: 'Leave out the writes whose list of changes is lost', schema: {type: boolean, default: false}}
       responses: *edited
   /imports:
@@ -1244,6 +1263,7 @@ paths:
         - {name: max-expansion, in: query, description: As for /add, schema: {type: integer, minimum: 0, default: 200}}
         - {name: name-encoding, in: query, description: 'Of the names in a zip that are not marked as UTF-8, such as cp932', schema: {type: string}}
         - {name: ignore, in: query, description: 'Patterns as in a .gitignore, one per line', schema: {type: string}}
+        - {name: dereference-symlinks, in: query, description: 'Store what the symlinks of a mounted directory point to, within the allowed prefixes', schema: {type: boolean, default: false}}
         - {name: keep-going, in: query, description: Commit although objects have failed, schema: {type: boolean, default: false}}
         - {name: rate, in: query, description: Bytes per second that all peers together read, schema: {type: [integer, string]}}
       requestBody:
@@ -1674,7 +1694,7 @@ paths:
           description: The peers selected for each shard, and their disks if any peer has disks.
           content:
             application/json:
-              schema: {type: object, properties: {shards: &holderLists {type: array, items: {type: array, items: {type: string}}}, disks: *holderLists, shard_size: {type: integer, description: 'The shard size limit that the upload would get; 0 for none'}}}
+              schema: {type: object, properties: {shards: &holderLists {type: array, items: {type: array, items: {type: string}}}, disks: *holderLists, erasure: {type: array, description: 'The code of each shard, or null for replicas', items: {type: [string, 'null']}}, shard_size: {type: integer, description: 'The shard size limit that the upload would get; 0 for none'}}}
         4XX: *failure
         5XX: *unable
 
@@ -2158,6 +2178,7 @@ components:
         replaced: {type: integer}
         removed: {type: integer}
         skipped: {type: integer, description: The changes that skip-lost left out.}
+        amended: {type: boolean, description: 'Present if only S3 attributes have changed, so that no version has them yet.'}
         dry_run: {type: boolean}
         warning: {type: string, description: Present if the result is spread over fewer hosts or zones than usual.}
     EditTarget:
@@ -2206,6 +2227,7 @@ components:
               type: {enum: [file, directory, symlink]}
               cid: {type: string}
               size: {type: integer}
+              attributes_only: {type: boolean, description: Present if only its S3 attributes have changed.}
         next: {type: string}
     AddedVersion:
       type: object
@@ -2315,6 +2337,7 @@ components:
         locked_until: {type: string, description: Present while the version is locked.}
         original_date: {type: string, description: Present while the date of the version is in doubt. It is the date before any correction of the clock.}
         kept: {type: boolean}
+        warning: {type: string, description: 'After a tag or a lock, if the version lacks S3 attributes that were changed after it.'}
         reasons: {type: array, items: {enum: [last, daily, weekly, monthly, tagged, locked, newest-permanent, last-to-expire, newest-with-files, date-in-doubt, newest-available, shared, same-add]}}
     Resolution:
       type: object

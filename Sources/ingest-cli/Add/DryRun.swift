@@ -29,8 +29,8 @@ struct DryRun {
                 }
             if report(omissions) { isPartial = true }
             var plan = try sink.finish(root: root.cid)
-            let peers = try await place(&plan)
-            try print(plan, peers, version.map { VersionReport($0.summary) })
+            let placement = try await place(&plan)
+            try print(plan, placement, version.map { VersionReport($0.summary) })
         }
         return isPartial
     }
@@ -74,39 +74,44 @@ struct DryRun {
 
     /// Asks the service where the shards would go. Without one, that is left open: no reason to keep the
     /// rest of the plan back.
-    ///
-    /// - Returns: The peers, for their names.
-    private func place(_ plan: inout ShardPlan) async throws -> [PeerDocument] {
+    private func place(_ plan: inout ShardPlan) async throws -> PlannedPlacement {
         let sizes = plan.shards.map(\.fileByteCount)
-        if sizes.isEmpty { return [] }
+        if sizes.isEmpty { return PlannedPlacement() }
         do {
-            let answer = try await client.plan(fileByteCounts: sizes, parameters.pin.queryItems)
-            var peers: [PeerDocument] = []
+            var placement = PlannedPlacement(
+                answer: try await client.plan(fileByteCounts: sizes, parameters.pin.queryItems))
             do {
-                peers = try await client.peers()
+                for peer in try await client.peers() {
+                    placement.peerNames[peer.id] = peer.peername
+                }
+                if placement.answer.disks != nil {
+                    for disk in try await client.disks() {
+                        placement.diskNames[disk.id] = disk.name
+                    }
+                }
             } catch ClientError.refused(let document) where document.status == 403 {
                 // A token that is only for adding: peers are told by their IDs.
             }
-            for (index, chosen) in zip(plan.shards.indices, answer.shards) {
+            for (index, chosen) in zip(plan.shards.indices, placement.answer.shards) {
                 plan.shards[index].peers = try chosen.map { try PeerID($0) }
             }
-            return peers
+            return placement
         } catch let error as ClientError {
             guard case .unreachable = error else { throw error }
             Console.shared.printError("ingest-cli: the plan omits peer allocations: \(error)")
-            return []
+            return PlannedPlacement()
         }
     }
 
     // MARK: Printing
 
-    private func print(_ plan: ShardPlan, _ documents: [PeerDocument], _ version: VersionReport?)
+    private func print(_ plan: ShardPlan, _ placement: PlannedPlacement, _ version: VersionReport?)
         throws
     {
         if isJSON {
-            return try Console.shared.printLine(JSONBody.encode(PlanDocument(plan, version)))
+            return try Console.shared.printLine(
+                JSONBody.encode(PlanDocument(plan, placement, version)))
         }
-        let names = Dictionary(documents.map { ($0.id, $0.peername) }) { first, _ in first }
         try Console.shared.printLine("root         \(plan.root)")
         for line in version?.lines(isDryRun: true) ?? ["cluster DAG  \(plan.clusterDAG)"] {
             try Console.shared.printLine(line)
@@ -114,18 +119,36 @@ struct DryRun {
         try Console.shared.printLine("profile      \(parameters.profile.rawValue)")
         var table = TextTable(["SHARD", "CID", "BLOCKS", "BYTES", "FILE BYTES", "PEERS"])
         table.rightAligned = [0, 2, 3, 4]
-        for shard in plan.shards {
-            let peers = shard.peers.map { peerText($0.description, names[$0.description]) }
+        for (index, shard) in plan.shards.enumerated() {
             table.add([
                 "\(shard.number)", "\(shard.cid)", "\(shard.blockCount)",
                 "\(shard.payloadByteCount)", "\(shard.fileByteCount)",
-                peers.isEmpty ? "-" : peers.joined(separator: " "),
+                placement.holdersText(ofShard: index),
             ])
         }
         try table.print()
+        if let code = placement.answer.erasure?.compactMap(\.self).first {
+            try Console.shared.printLine("erasure code \(code); #N is the number of a fragment")
+        }
         try Console.shared.printLine(
             "\(plan.shards.count) \(plan.shards.count == 1 ? "shard" : "shards"), "
                 + "\(ByteCountText.text(plan.payloadByteCount)); nothing was sent")
+    }
+}
+
+/// Where the service would put the shards of a plan.
+private struct PlannedPlacement {
+    var answer = PlanAnswer(shards: [])
+    var peerNames: [String: String] = [:]
+    var diskNames: [String: String] = [:]
+
+    func holdersText(ofShard index: Int) -> String {
+        guard index < answer.shards.count else { return "-" }
+        let holders = (answer.disks ?? answer.shards)[index].map {
+            diskNames[$0] ?? peerText($0, peerNames[$0])
+        }
+        guard answer.erasure?[index] != nil else { return holders.joined(separator: " ") }
+        return holders.enumerated().map { "#\($0) \($1)" }.joined(separator: ", ")
     }
 }
 
@@ -138,9 +161,11 @@ private struct PlanDocument: Encodable {
         var payloadByteCount: Int
         var fileByteCount: Int
         var peers: [String]
+        var disks: [String]?
+        var erasure: String?
 
         enum CodingKeys: String, CodingKey {
-            case number, cid, blocks, peers
+            case number, cid, blocks, peers, disks, erasure
             case payloadByteCount = "payload_bytes"
             case fileByteCount = "file_bytes"
         }
@@ -157,15 +182,16 @@ private struct PlanDocument: Encodable {
         case clusterDAG = "cluster_dag"
     }
 
-    init(_ plan: ShardPlan, _ version: VersionReport?) {
+    init(_ plan: ShardPlan, _ placement: PlannedPlacement, _ version: VersionReport?) {
         self.version = version
         root = plan.root.description
         clusterDAG = version == nil ? plan.clusterDAG.description : nil
-        shards = plan.shards.map {
+        shards = plan.shards.enumerated().map { index, shard in
             Shard(
-                number: $0.number, cid: $0.cid.description, blocks: $0.blockCount,
-                payloadByteCount: $0.payloadByteCount, fileByteCount: $0.fileByteCount,
-                peers: $0.peers.map(\.description))
+                number: shard.number, cid: shard.cid.description, blocks: shard.blockCount,
+                payloadByteCount: shard.payloadByteCount, fileByteCount: shard.fileByteCount,
+                peers: shard.peers.map(\.description), disks: placement.answer.disks?[index],
+                erasure: placement.answer.erasure?[index])
         }
     }
 }

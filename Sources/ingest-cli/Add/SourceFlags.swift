@@ -174,6 +174,7 @@ struct SourceFlags: ParsableArguments {
                 "the Zarr data is unreadable without its hidden files, such as "
                     + "\(formatPaths.joined(separator: ", ")); add it with --hidden")
         }
+        for warning in omissions.flatMap(\.warnings.messages) { Console.shared.warn(warning) }
         for path in omissions.flatMap(\.clientPaths) {
             Console.notify("skipped \(path): it holds the cache or resume state of ingest-cli")
         }

@@ -43,6 +43,7 @@ extension DatasetCommand {
                     target.version ?? "latest", of: target.dataset, for: duration, until: until)
                 let end = version.lockedUntil?.description ?? "now"
                 try service.report(version, as: "\(version.reference) is locked until \(end)")
+                if let warning = version.warning { Console.shared.warn(warning) }
             }
         }
     }

@@ -30,6 +30,7 @@ extension DatasetCommand {
                 let version = try await client.addTag(
                     tag, to: target.version ?? "latest", of: target.dataset)
                 try service.report(version, as: "tagged \(version.reference) as \(tag)")
+                if let warning = version.warning { Console.shared.warn(warning) }
                 await NameWarning.show(forTag: tag, of: version, client)
             }
         }

@@ -30,12 +30,18 @@ struct CommitCommand: AsyncParsableCommand {
         help: "Commit although some writes are lost together with their paths; they are left out.")
     var skipLost = false
 
+    @Flag(
+        help:
+            "Make a version even if only S3 attributes have changed, also by an earlier commit."
+    )
+    var newVersion = false
+
     @OptionGroup var flags: RequestFlags
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func run() async throws {
         var request = try flags.request(draft: draft)
-        request.skipsLost = skipLost
+        (request.skipsLost, request.isNewVersion) = (skipLost, newVersion)
         try await service.withDatasetClient { client in
             do {
                 let edit = try await request.commit(name, requiresDraft: !ifPending, client)

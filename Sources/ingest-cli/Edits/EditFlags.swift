@@ -31,6 +31,11 @@ struct EditFlags: ParsableArguments {
 
     func print(_ edit: EditDocument, isCommit: Bool = false, _ service: ServiceOptions) throws {
         if let warning = edit.warning { Console.shared.warn(warning) }
+        if edit.amended == true {
+            Console.notify(
+                "only S3 attributes have changed; the bucket shows them, but no version has them until "
+                    + "the next one, or `ingest-cli commit --new-version`")
+        }
         guard quieter, !service.isJSON else {
             return try service.report(edit, as: Self.summary(edit, isCommit: isCommit))
         }

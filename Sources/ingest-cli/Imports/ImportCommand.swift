@@ -63,6 +63,12 @@ struct ImportCommand: AsyncParsableCommand {
     @Flag(help: "Remove the files below the path that the source does not have.")
     var delete = false
 
+    @Flag(
+        help:
+            "Store what the symlinks of a mounted directory point to, if import.sources allows those paths."
+    )
+    var dereferenceSymlinks = false
+
     @Flag(help: "Commit although objects have failed. Their previous versions stay.")
     var keepGoing = false
 
@@ -119,6 +125,7 @@ struct ImportCommand: AsyncParsableCommand {
             "format": format, "max-expansion": maxExpansion?.description,
             "name-encoding": nameEncoding, "ignore": (rules + ignore).joined(separator: "\n"),
             "keep-going": keepGoing ? "true" : nil,
+            "dereference-symlinks": dereferenceSymlinks ? "true" : nil,
             "rate": try rate.map { "\(try FlagValue.size($0, flag: "--rate"))" },
             "message": message, "if-version": ifVersion?.description,
         ])

@@ -73,12 +73,12 @@ struct DiffCommand: AsyncParsableCommand {
     private func show(_ change: DraftChangesPage.Change) throws {
         try show(
             change.change, path: change.path, isDirectory: change.type == .directory, old: nil,
-            new: change.cid)
+            new: change.cid, isAmendment: change.isAmendment == true)
     }
 
     private func show(
         _ kind: DraftChangesPage.Change.Kind, path: String, isDirectory: Bool, old: String?,
-        new: String?
+        new: String?, isAmendment: Bool = false
     ) throws {
         let (sign, word) =
             switch kind {
@@ -89,6 +89,8 @@ struct DiffCommand: AsyncParsableCommand {
         var fields = ["change": word, "path": path, "type": isDirectory ? "directory" : "file"]
         fields["old"] = old
         fields["new"] = new
-        try service.report(fields, as: "\(sign) \(path)\(isDirectory ? "/" : "")")
+        fields["only"] = isAmendment ? "attributes" : nil
+        let suffix = (isDirectory ? "/" : "") + (isAmendment ? " (attributes)" : "")
+        try service.report(fields, as: "\(sign) \(path)\(suffix)")
     }
 }

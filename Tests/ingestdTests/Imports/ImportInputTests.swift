@@ -26,7 +26,9 @@ struct ImportInputTests {
         ("http://h/a,b", "a,b"), ("url;path\nhttp://h/a,b;c,d", "c,d"),
         ("sep=;\nurl;path\nhttp://h/a;b", "b"),
         ("# list\npath,url\n# first\n#1,http://h/a\n,", "#1"),
-        ("#http://h/b\nhttp://h/a", "a"),
+        ("#http://h/b\nhttp://h/a", "a"), ("http://h/a sha256:SUM", "a*"),
+        ("http://h/a b SHA-256=SUM", "b*"), ("http://h/a ./2024", "2024"),
+        ("http://h/12 12", "12"), ("http://h/a year=2024/a", "year=2024/a"),
     ])
     func aListIsUnderstood(list: String, entry: String) throws {
         #expect(try entries(list) == [entry])
@@ -36,7 +38,10 @@ struct ImportInputTests {
         "s3://b/key", "http://h/", "http://h/ d/", "http://h/a ../b", "http://h/a b 12", "a b c d",
         "http://h/a #old", "http://h/a http://h/b", "http://h/a \"b", "http://h/a 'b'", "url,md5",
         "http://h/a 0123456789abcdef0123456789abcdef", "url,name\nhttp://h/a,b,c",
-        "http://h/a\nurl",
+        "http://h/a\nurl", "http://h/a md5:0123456789abcdef0123456789abcdef",
+        "http://h/a out=a.csv",
+        "http://h/a 1048576", "http://h/a 1048576 SUM", "http://h/a 1B2M2Y8AsgTpgAmY7PhCfg==",
+        "http://h/a sha256:12",
     ])
     func anAmbiguousListIsRefused(list: String) {
         #expect(throws: (any Error).self) { try entries(list) }
