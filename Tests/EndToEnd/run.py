@@ -31,6 +31,7 @@ WORKLOADS = {
     'ranges': (int, 200, 1000, 'random byte ranges to read'),
     'rounds': (int, 80, 200, 'operations of the concurrent add, remove and read check'),
     'steps': (int, 100, 100, 'steps of the edit model and of the complete form of the lifetime test'),
+    'sequences': (int, 100, 100, 'seeds of the attribute model, counted from --seed'),
     'limit-bytes': (int, 1 << 20, None, 'omit import vectors with larger inputs or generated directories'),
     'disk-share': (float, 0.1, 0.1, 'fraction of the fault modes to inject at each disk operation, at least one'),
     'copies-share': (float, 0.01, 0.01, 'fraction of the faults to inject on a peer that receives replicas'),

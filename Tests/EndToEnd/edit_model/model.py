@@ -83,7 +83,8 @@ class Dataset:
 
     def view(self, draft=None):
         """The tree of the newest version with a draft over it."""
-        return applied(self.drafts.get(draft, []), (self.newest.amended or self.newest.tree) if self.live else {})
+        tree = (self.newest.amended or self.newest.tree) if self.live else {}
+        return self.inheriting(applied(self.drafts[draft], tree)) if draft in self.drafts else dict(tree)
 
     def objects(self, number=None):
         """{key: (content, attributes or None)} of the dataset's bucket, or of the bucket of one version."""

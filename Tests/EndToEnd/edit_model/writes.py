@@ -77,7 +77,7 @@ class Writes:
     def copy(self, dataset):
         source = self._random.choice(self._comparison.datasets)
         number = self._random.choice(source.live)
-        tree = source.view() if number == source.live[-1] else source.versions[number].tree
+        tree = source.versions[number].tree
         is_large = LARGE_FILE in tree and self._inputs.chance(0.3)
         if not (entry := (LARGE_FILE, self._inputs.file_path()) if is_large else self._inputs.entry(tree)):
             return None

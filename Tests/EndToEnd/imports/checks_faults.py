@@ -197,7 +197,9 @@ def a_full_store_stops_an_import_and_a_rerun_continues_it(bench):
     with Source(files) as source:
         environment = settings(bench, source.url, 's3://b', unit_size='64KiB', workers=1)
         with bench.daemon('--capacity', '6MB', environment=environment) as daemon:
-            stopped = Importer(bench, daemon).job('--shard-size', '2MiB', 's3://b/', 'data', status=NO_SPACE)
+            # With compression, the listing cannot show that the objects do not fit.
+            words = '--compress', '--shard-size', '2MiB', 's3://b/', 'data'
+            stopped = Importer(bench, daemon).job(*words, status=NO_SPACE)
             expect(stopped['kept_bytes'] > 0, 'nothing was kept: %s', stopped)
         with bench.daemon(directory=daemon.directory, environment=environment) as daemon:
             job = Importer(bench, daemon).job('s3://b/', 'data')

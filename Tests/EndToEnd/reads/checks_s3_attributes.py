@@ -194,13 +194,14 @@ def a_mirror_copies_attributes_and_times(bench):
     with serving(bench) as (source, client, s3), serving(bench) as (destination, _, copies):
         def mirror(*words):
             client.run('mirror', '--from', source.api.url, '--to', destination.api.url, *words, 'set')
-            expect(copies.objects('set') == s3.objects('set'), 'the copy has other ETags or times')
+            expect(copies.objects('set--latest') == s3.objects('set--latest'), 'the copy has other ETags or times')
         write_many_objects(source, s3)
         mirror('--latest')
         commit_note(source, s3, 'a', 'new')
         client.run('mv', 'set/d/c0', 'set/moved')
         client.run('put', synchronize(bench.directory / 'files', {'b': b'b'}) / 'b', 'set/b')
         mirror()
+        expect(copies.objects('set')['d/4'] == s3.objects('set')['d/4'], 'an unchanged object has a new time')
         notes = [note_of(copies, path) for path in ('set/a', 'set/moved/3', 'set--1/d/4')]
         expect(notes == ['new', 'note 3', 'note 4'], 'the copies have the notes %s', notes)
 
