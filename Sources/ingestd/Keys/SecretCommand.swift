@@ -11,7 +11,7 @@ struct SecretCommand: ParsableCommand {
         discussion: """
             A rotation has three steps. Run each on every server and restart its daemon, before you \
             begin the next. `ingest-cli health` shows each peer's step. On stopped daemons, run all \
-            three at once.
+            three in a row.
 
             Examples:
               (umask 077; ingestd secret > new.secret)

@@ -73,7 +73,7 @@ def the_manual_names_only_existing_settings(bench):
     settings = set(re.findall(r'(?m)^\| `([\w.-]+)`', (REPOSITORY / 'docs/reference/configuration.md').read_text()))
     expect('api.listen' in settings, 'cannot read the settings in docs/reference/configuration.md')
     sections = '|'.join({setting.partition('.')[0] for setting in settings})
-    file_names = {'api.crt', 'api.key', 'api.tokens', 'cluster.json', 'cluster.secret', 'storage.id'}
+    file_names = {'api.crt', 'api.key', 'api.next', 'api.tokens', 'cluster.json', 'cluster.secret', 'storage.id'}
     problems = [
         f'{page}: unknown setting {name}' for page in pages()
         for name in re.findall(rf'`((?:{sections})\.[a-z-]+)[`:]', prose(page)) if name not in settings | file_names]
