@@ -87,7 +87,11 @@ struct CompressionPolicyTests {
     }
 
     @Test func healthNotesADecompressionThatWaitsForSpace() async throws {
-        try await InProcessAPI.run { api in
+        // A measurement of the disk would replace the capacity that the test sets.
+        try await InProcessAPI.run {
+            $0.capacityByteCount = 64 << 20
+            $0.timers.capacity = .seconds(3600)
+        } _: { api in
             func isNoted() async throws -> Bool {
                 try await api.send(.get, "/health/report").text.contains(
                     "decompression of 1 dataset")

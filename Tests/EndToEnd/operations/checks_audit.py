@@ -109,7 +109,8 @@ def the_trail_returns_from_the_disks_after_each_loss_of_the_data_directory(bench
             client.run('recovery', 'finish')
             after = changes(bench, daemon)
             expect(after[:len(before)] == before, 'the trail was %s, and is %s', before, after)
-            added = [entry['action'] for entry in after[len(before):]]
+            # A rebuild chooses the lowest cluster version that holds its data.
+            added = [entry['action'] for entry in after[len(before):] if entry['action'] != 'cluster.upgrade']
             expect(added == ['recovery.start', 'recovery.finish'], 'the recovery added %s', added)
             removed = documents(client.run('versions', 'set', '--removed', '--enc', 'json'))
             expect(removed and all('prune' in version['removed_by']['request'] for version in removed),

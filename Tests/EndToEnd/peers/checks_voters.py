@@ -372,7 +372,7 @@ def who_may_not_join_is_told_why(bench):
     with VotingCluster(bench, peers=1) as cluster:
         stranger = cluster.make_peer('stranger', secret_file=make_secret(cluster.directory / 'other'))
         status, words = stranger.command('init', *stranger._membership())
-        expect(status != 0 and 'same secret' in words, 'a wrong secret: %d, %s', status, words)
+        expect(status != 0 and 'the secret is the one' in words, 'a wrong secret: %d, %s', status, words)
         expect(not stranger.directory.exists(), 'a peer that may not join left %s', stranger.names('.'))
         words = cluster.make_peer('nowhere')._membership()
         words[1] = '127.0.0.1:1'
