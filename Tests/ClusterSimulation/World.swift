@@ -252,6 +252,12 @@ final class World {
                 // A machine that returned earlier may since have deleted its file as surplus.
                 if acceptsLoss { returned.subtract(lost) }
             }
+            // A machine can be removed again before its files are taken back.
+            if case .forgetPeer(let id, _) = command, let peer = peers.first(where: { $0.id == id })
+            {
+                let held = peer.disk.files.keys.map(\.shard).filter(returned.contains)
+                returned.subtract(unrecoverableShards(among: held))
+            }
             checkTruth(after: changes, since: before)
             checkHandovers(after: command, ended: changes.endedUploads)
             if let seal { checkHasMinimum(seal) }

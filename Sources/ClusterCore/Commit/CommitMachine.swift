@@ -85,11 +85,16 @@ package struct CommitMachine: Sendable {
             return try beginShard(storedByteCount: storedByteCount, isReplay: isReplay, in: state)
         case .resume:
             updateAllowance(in: state)
+            // This session may choose another kind of layout, and then fail to store its index.
+            let discard = state.index(ofLayout: plan.upload).map {
+                [Action.perform(.discardIndex(layout: plan.upload, index: $0.upload))]
+            }
             // The reservation was released while this peer was down.
             guard let number = openShard?.number,
                 state.reservation(plan.upload, number: number)?.peers.isEmpty == true
-            else { return [] }
-            return [.perform(.reallocateShard(plan.upload, number: number, excluding: []))]
+            else { return discard ?? [] }
+            return (discard ?? [])
+                + [.perform(.reallocateShard(plan.upload, number: number, excluding: []))]
         case .grow(let fileByteCount):
             try checkQuota(adding: Charge(overheadByteCount: fileByteCount), in: state)
             return grow(to: fileByteCount)

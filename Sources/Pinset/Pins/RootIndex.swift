@@ -30,7 +30,8 @@ struct RootIndex: Sendable {
             byOwnerAndTime[owner, default: SortedSet()].insert(PinTimeKey(pin))
         }
         if let time = pin.options.expireAt { expiries.insert(Deadline(time: time, key: pin.root)) }
-        if pin.retained.contains(where: \.isDispensable) {
+        // An owner's layout replaces the current one once no other claim uses that.
+        if pin.retained.contains(where: { $0.isDispensable || $0.claims?.users.isEmpty == false }) {
             withReplaceableLayouts.insert(pin.root)
         }
         if pin.options.policy.replicationMax == 1 { singleReplicaCount += 1 }
