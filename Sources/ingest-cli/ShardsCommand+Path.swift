@@ -31,6 +31,7 @@ extension ShardsCommand.List {
     private static func table(of placement: FilePlacement, holders: ShardTable) -> TextTable {
         let known = Dictionary(holders.shards.map { ($0.cid, $0) }) { first, _ in first }
         var text = TextTable(["SHARD", "CID", "BLOCKS", "BYTES", "PEERS"])
+        text.terminalLayout = .shards
         text.rightAligned = [0, 2, 3]
         for shard in placement.shards {
             // Compaction may have replaced the shard between the two requests.

@@ -100,6 +100,7 @@ struct ShardsCommand: AsyncParsableCommand {
             }
             var text = TextTable(["SHARD", "CID", "BLOCKS", "BYTES", "FILE BYTES", "PEERS"])
             text.rightAligned = [0, 2, 3, 4]
+            text.terminalLayout = .shards
             for shard in table.shards {
                 text.add([
                     "\(shard.number)", shard.cid, "\(shard.blocks)", "\(shard.payloadBytes)",

@@ -33,6 +33,10 @@ struct UploadsCommand: AsyncParsableCommand {
                     "COORDINATOR", "OWNER",
                 ])
                 table.rightAligned = [3, 4, 5, 6]
+                table.terminalLayout = TerminalLayout(
+                    columns: ["NAME", "UPLOAD", "ACKNOWLEDGED", "OPENED"],
+                    extras: ["LENGTH", "SEALED", "OWNER", "RESERVED", "COORDINATOR"],
+                    elastic: ["NAME"])
                 for upload in uploads {
                     table.add([
                         upload.id, upload.name, upload.opened.description,

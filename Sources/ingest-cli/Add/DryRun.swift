@@ -118,6 +118,7 @@ struct DryRun {
         }
         try Console.shared.printLine("profile      \(parameters.profile.rawValue)")
         var table = TextTable(["SHARD", "CID", "BLOCKS", "BYTES", "FILE BYTES", "PEERS"])
+        table.terminalLayout = .shards
         table.rightAligned = [0, 2, 3, 4]
         for (index, shard) in plan.shards.enumerated() {
             table.add([

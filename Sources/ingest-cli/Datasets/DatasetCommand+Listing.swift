@@ -41,6 +41,9 @@ extension DatasetCommand {
                 "DRAFTS",
             ])
             table.rightAligned = [2, 3, 5, 8]
+            table.terminalLayout = TerminalLayout(
+                columns: ["NAME", "OWNER", "LATEST", "SIZE", "HEALTH", "DRAFTS"],
+                extras: ["UPDATED", "VERSIONS", "REDUNDANCY"], elastic: ["NAME", "OWNER"])
             for entry in entries {
                 let pin = entry.latest?.pin
                 let cells: [String?] = [

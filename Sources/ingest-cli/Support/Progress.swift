@@ -179,8 +179,8 @@ final class ProgressBar: ProgressDisplay {
     }
 }
 
-private func terminalWidth() -> Int {
+func terminalWidth(of descriptor: Int32 = STDERR_FILENO) -> Int {
     var size = winsize()
-    guard ioctl(STDERR_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else { return 80 }
+    guard ioctl(descriptor, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else { return 80 }
     return Int(size.ws_col)
 }

@@ -1,3 +1,4 @@
+import Glibc
 import IngestAPI
 
 /// A table for people: a head, and columns as wide as what is in them.
@@ -5,6 +6,8 @@ struct TextTable {
     private var rows: [[String]]
     /// Columns of numbers, from 0.
     var rightAligned: Set<Int> = []
+    /// Without it, a terminal gets the same lines as a pipe.
+    var terminalLayout: TerminalLayout?
 
     init(_ head: [String]) { rows = [head] }
 
@@ -28,8 +31,28 @@ struct TextTable {
         }
     }
 
+    func lines(forTerminalWidth width: Int) -> [String] {
+        guard let layout = terminalLayout else { return lines }
+        let head = rows[0]
+        let needed = head.indices.map { column in rows.reduce(0) { max($0, $1[column].count) } }
+        let chosen = layout.fit(Dictionary(uniqueKeysWithValues: zip(head, needed)), in: width)
+            .compactMap { name, width in head.firstIndex(of: name).map { ($0, width) } }
+        var narrow = self
+        narrow.rightAligned = Set(chosen.indices.filter { rightAligned.contains(chosen[$0].0) })
+        narrow.rows = rows.map { row in
+            chosen.map { row[$0].count <= $1 ? row[$0] : row[$0].prefix($1 - 1) + "…" }
+        }
+        guard let detail = layout.detail.flatMap(head.firstIndex) else { return narrow.lines }
+        return narrow.lines.enumerated().flatMap { index, line in
+            [line] + (index == 0 ? [] : TerminalLayout.detailLines(rows[index][detail], in: width))
+        }
+    }
+
     func print() throws {
-        for line in lines { try Console.shared.printLine(line) }
+        let shown =
+            Console.shared.outputIsTerminal
+            ? lines(forTerminalWidth: max(80, terminalWidth(of: STDOUT_FILENO))) : lines
+        for line in shown { try Console.shared.printLine(line) }
     }
 }
 

@@ -64,6 +64,15 @@ struct VersionsCommand: AsyncParsableCommand {
                 "MESSAGE",
             ] + (showsRemovals ? ["REMOVED", "BY"] : []) + (showsLocks ? ["LOCKED UNTIL"] : []))
         table.rightAligned = [2, 3, 4, 7]
+        // Before cluster version 3, a version has only its CID.
+        let identity = versions.allSatisfy { $0.numbered != nil } ? "VERSION" : "CID"
+        let details =
+            showsRemovals
+            ? ["REMOVED", "BY", "SIZE"] : ["CREATED", "SIZE", "HEALTH", "LOCKED UNTIL", "TAGS"]
+        table.terminalLayout = TerminalLayout(
+            columns: [identity] + details + ["MESSAGE"],
+            extras: ["FILES", "REDUNDANCY", "UNIQUE"] + (identity == "CID" ? [] : ["CID"]),
+            elastic: ["BY", "TAGS", "MESSAGE"])
         for version in versions {
             let (pin, tags) = (version.pin, version.numbered?.tags ?? [])
             let lock: [String] =
