@@ -27,11 +27,11 @@ def make_disks(rig: Rig, name: str) -> list[Path]:
 
 
 class Installation:
-    """The ingestd cluster. Its peers may import from `share`."""
+    """An ingestd cluster of the programs in `binaries`. Its peers may import from `share`."""
 
-    def __init__(self, rig: Rig, share: Path) -> None:
-        self._rig, self._share = rig, share
-        first = rig.dir / "peer0"
+    def __init__(self, rig: Rig, share: Path, binaries: Path, name: str = "ingestd") -> None:
+        self._rig, self._share, self._bin, self._name = rig, share, binaries.resolve(), name
+        first = rig.dir / f"{name}0"
         self.ca_file, self._token_file = first / "api-ca.crt", first / "admin.token"
         ports, s3_ports = ([free_port() for _ in range(SERVER_COUNT)] for _ in range(2))
         joining = ["--join", f"127.0.0.1:{ports[0]}", "--secret-file", str(first / "cluster.secret")]
@@ -41,11 +41,11 @@ class Installation:
         ]
         wait_for(self._has_all_voters, "three voters", 180)
         token = self.cli("tokens", "add", "admin", "--name", "benchmark")
-        self._token_file = rig.dir / "token"
+        self._token_file = rig.dir / f"{name}.token"
         self._token_file.write_text(token)
         keys = json.loads(self._get("/s3/credentials"))
         self.system = System(
-            "ingestd", self.servers, s3_ports, keys["access_key"], keys["secret_key"], TEST_HOST, self.ca_file
+            name, self.servers, s3_ports, keys["access_key"], keys["secret_key"], TEST_HOST, self.ca_file
         )
 
     @property
@@ -59,7 +59,7 @@ class Installation:
             "INGEST_CA_FILE": str(self.ca_file),
             "INGEST_TOKEN_FILE": str(self._token_file),
         }
-        return run(self._rig.bin / "ingest-cli", *arguments, env=environment).strip()
+        return run(self._bin / "ingest-cli", *arguments, env=environment).strip()
 
     def _get(self, path: str) -> str:
         return fetch(self.ca_file, self.servers[0].port, path, *self.authorization)
@@ -69,8 +69,8 @@ class Installation:
         return bool(sum(voters.values()) == SERVER_COUNT)
 
     def _start(self, number: int, membership: list[str], peer_port: int, s3_port: int) -> Server:
-        name, port = f"peer{number}", free_port()
-        program, data = self._rig.bin / "ingestd", self._rig.dir / name
+        name, port = f"{self._name}{number}", free_port()
+        program, data = self._bin / "ingestd", self._rig.dir / name
         disks = [f"--disk={path}" for path in make_disks(self._rig, name)]
         run(program, "init", "--data", data, *membership, "--tls", TEST_HOST, "--host", name, *disks)
         flags = {

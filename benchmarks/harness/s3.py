@@ -132,6 +132,8 @@ def found(pattern: str, text: str) -> str:
 
 
 def upload_parts(system: System, path: str, parts: list[bytes]) -> float:
+    """Over 8 connections, which are spread over the system's ports."""
+
     async def work(connections: list[Connection]) -> None:
         upload = found("<UploadId>(.*?)<", (await connections[0].send("POST", path, {"uploads": ""}))[1])
         listed = [""] * len(parts)
