@@ -232,8 +232,11 @@ let package = Package(
             name: "S3Server",
             dependencies: [
                 "AsyncSupport", "Chunker", "DatasetEditing", "EditService", "ImportPipeline",
-                "Importer", "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset",
-                "PosixIO", "S3Protocol", "ShardPlanner", "ShardReading", "UploadService",
+                "Importer", "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime",
+                "PeerTransport", "Pinset", "PosixIO", "S3Protocol", "ShardPlanner", "ShardReading",
+                "UploadService",
+                .product(name: "CoreMetrics", package: "swift-metrics"),
+                .product(name: "Logging", package: "swift-log"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "NIOCore", package: "swift-nio"),

@@ -224,7 +224,7 @@ package final class PeerClient: PeerNetwork {
 
     // MARK: Calls
 
-    private func call(
+    func call(
         _ message: PeerRequest, on peer: PeerRecord,
         body: HTTPClientRequest.Body? = nil, timeout: Duration, limit: Int
     ) async throws -> ByteBuffer {

@@ -1,4 +1,5 @@
 import IngestServer
+import NIOCore
 import PeerRuntime
 
 /// Assembles the S3 listener and its background jobs.
@@ -19,5 +20,10 @@ package struct S3Service: Sendable {
         workers = [
             BucketMaintenance(store: store, multipartExpiry: multipartExpiry, interval: interval)
         ]
+    }
+
+    /// Stores a write that another peer has forwarded. This needs no listener.
+    package func respond(toForwarded write: ByteBuffer) async throws -> ByteBuffer {
+        try await WriteForwarder(store: responder.store).respond(to: write)
     }
 }

@@ -44,6 +44,7 @@ package enum MetricFamily: String, CaseIterable, Sendable {
     case draftBatches = "ingestd_draft_batches_total"
     case draftRequests = "ingestd_draft_requests_total"
     case draftConflicts = "ingestd_draft_conflicts_total"
+    case draftForwarded = "ingestd_draft_forwarded_total"
     case imports = "ingestd_imports"
     case importedObjects = "ingestd_import_objects_total"
     case importedBytes = "ingestd_import_bytes_total"
@@ -119,6 +120,7 @@ package enum MetricFamily: String, CaseIterable, Sendable {
             "Further failures that every readable shard survives, by domain: host, zone and, with disks, disk. -1 without such shards."
         case .draftBatches: "Batches that this peer has written to drafts."
         case .draftConflicts: "Draft batches that the log refused because of a concurrent change."
+        case .draftForwarded: "Small S3 writes that another peer has stored for this one."
         case .draftRequests: "Requests in the draft batches of this peer."
         case .imports:
             "Imports in the cluster, by state: running, or stopped with uncommitted data."

@@ -148,12 +148,12 @@ struct Daemon: Sendable {
             + [api.imports.worker, api.retention, api.revocations].compactMap { $0 }
         let reads = PeerReadService(
             reader: reader, makeReadable: { [peer] in try await peer.makeReadable() })
-        responder = cluster.map { [peer, api, reader] cluster in
+        responder = cluster.map { [peer, api, s3, reader] cluster in
             PeerResponder(
                 peer: peer, intake: ShardIntake(peer.transfers), reader: reader,
                 reads: { try await reads.respond(to: $0) }, info: { cluster.info },
                 forwarded: { await api.responder.respond(toForwarded: $0, $1, context: $2) },
-                log: log)
+                writes: { try await s3.respond(toForwarded: $0) }, log: log)
         }
     }
 

@@ -41,6 +41,9 @@ package final class Reconciler: BackgroundWorker {
     private let completedDrops = AsyncStream.makeStream(of: DroppedShard.self)
     private let unconfirmedDrops = Mutex<Set<DroppedShard>>([])
     private let publishedIndex = Mutex(LogIndex.beforeFirst)
+    /// The least time between two confirmations of drops, unless space is short.
+    private let confirmationInterval: Duration
+    private let lastConfirmation = Mutex<ContinuousClock.Instant?>(nil)
     private let isSwept = Mutex(false)
 
     /// - Parameter daemon: For a disk, the reconciler of the data directory. It shares its root
@@ -55,6 +58,7 @@ package final class Reconciler: BackgroundWorker {
         self.watch = watch
         self.log = log
         isDisk = daemon != nil
+        confirmationInterval = timers.dropConfirmation
         live = daemon?.live ?? LiveUploads()
         recorder =
             daemon?.recorder
@@ -406,8 +410,17 @@ package final class Reconciler: BackgroundWorker {
 
     /// A merge drops many shards, and a command for each would cost more than writing them did.
     private func drops(toConfirmWith drop: DroppedShard) async throws -> [DroppedShard] {
-        guard try await driver.read(.committed, { $0.clusterVersion >= 3 }) else { return [] }
+        let (version, own) = try await driver.read(.committed) { [peer] in
+            ($0.clusterVersion, $0.peer(peer))
+        }
+        guard version >= 3 else { return [] }
         try await Task.sleep(for: Self.confirmationDelay)
+        if let own, own.freeByteCount > own.capacityByteCount / 4,
+            let last = lastConfirmation.withLock({ $0 })
+        {
+            try await Task.sleep(until: last + confirmationInterval)
+        }
+        lastConfirmation.withLock { $0 = .now }
         return unconfirmedDrops.withLock {
             Array($0.lazy.filter { $0 != drop }.prefix(PinsetState.sliceLimit))
         }

@@ -14,6 +14,8 @@ package struct ShardIntake: Sendable {
     private let environment: TransferEnvironment
     private let staging: StagingArea
     private let hashers: WorkerPool?
+    /// Receipts for the daemon itself need no signature.
+    var signsReceipts = true
     private var storage: LocalStorage { environment.storage }
 
     package init(_ environment: TransferEnvironment) {
@@ -113,7 +115,7 @@ package struct ShardIntake: Sendable {
         }
         return try SignedReceipt(
             environment.receipt(for: copy, of: staged), shard: staged.cid, upload: transfer.upload,
-            number: transfer.number, identity: environment.identity)
+            number: transfer.number, identity: signsReceipts ? environment.identity : nil)
     }
 
     /// Announces, renames and claims the file.

@@ -63,8 +63,9 @@ package final class TransferRouter: Sendable {
         }
         do {
             let environment = try environment(of: holder.peer)
-            let intake =
+            var intake =
                 isHashed ? ShardIntake(forOwnBlocks: environment) : ShardIntake(environment)
+            intake.signsReceipts = false
             return try await intake.take(transfer, body: OutgoingBody(base: body))
         } catch let error as OutgoingBodyError {
             throw error.cause

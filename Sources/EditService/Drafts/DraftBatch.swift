@@ -6,7 +6,7 @@ import PeerRuntime
 import Pinset
 import ShardPlanner
 
-/// Stores one batch of requests, or one part of a multipart upload, as a write of its draft.
+/// Stores one batch of requests, or parts of a multipart upload, as a write of its draft.
 ///
 /// These are the steps of a PUT, whose body is already hashed. All requests of a batch share them.
 ///
@@ -29,6 +29,8 @@ final class DraftBatch {
         /// The upload that became a write and has yet to be recorded.
         var upload: UploadID?
         var acceptedCount = 0
+        /// Another peer has written to the draft meanwhile.
+        var wasOvertaken = false
     }
 
     private let requests: [DraftRequest]
@@ -67,6 +69,7 @@ final class DraftBatch {
     private func drive() async throws -> Outcome {
         var machine = DraftWriteMachine(options: destination.options)
         var event = DraftWriteMachine.Event.start
+        var positions: [DraftPosition] = []
         while true {
             let action: DraftWriteMachine.Action
             (machine, action) = try await peer.driver.read(.committed) { [machine, event] state in
@@ -77,7 +80,10 @@ final class DraftBatch {
             event = .done
             switch action {
             case .merge(let merge): try await help(with: merge)
-            case .check: event = .checked(try await check.run(linearizable: false))
+            case .check:
+                let result = try await check.run(linearizable: false)
+                positions.append(result.position)
+                event = .checked(result)
             case .write: event = try await write(for: machine)
             case .propose(let command): event = try await propose(command)
             case .abort:
@@ -87,7 +93,10 @@ final class DraftBatch {
             case .wait(let duration): try await Task.sleep(for: duration)
             case .acknowledge(let upload):
                 return Outcome(
-                    results: check.results, upload: upload, acceptedCount: check.accepted.count)
+                    results: check.results, upload: upload, acceptedCount: check.accepted.count,
+                    wasOvertaken: zip(positions, positions.dropFirst()).contains {
+                        $0.version == $1.version && $0.sequence < $1.sequence
+                    })
             case .respond: return Outcome(results: check.results)
             }
         }

@@ -16,6 +16,7 @@ package final class DraftWriter: BackgroundWorker {
     private let reader: DraftReader
     /// Callers append while the serving tasks take. The lock is never held across a suspension.
     private let queue = Mutex(DraftQueue())
+    private let routes = Mutex(WriteRoutes())
     private let activeDrafts = AsyncStream<DraftAddress>.makeStream()
     /// Each batch has the buffers of a shard file.
     private let batchSlots = AsyncSemaphore(limit: 16)
@@ -75,6 +76,10 @@ package final class DraftWriter: BackgroundWorker {
         return try check.results[0].get()
     }
 
+    package func updateRoutes<Value: Sendable>(_ change: (inout WriteRoutes) -> Value) -> Value {
+        routes.withLock { change(&$0) }
+    }
+
     package func discard(_ draft: DraftID) async throws {
         try await peer.driver.perform(.catalog(.discardDraft(draft)))
         if !draft.isInternal { await peer.facts.record() }
@@ -128,6 +133,9 @@ package final class DraftWriter: BackgroundWorker {
                         entries.map(\.request), to: destination, reader: reader, spares: spares
                     ).run()
                 }
+            }
+            if outcome.wasOvertaken, let draft = destination.draftID {
+                updateRoutes { $0.noteConflict(in: draft, at: .now) }
             }
             responses.addTask { await self.respond(to: entries, with: outcome) }
         } catch  where entries.count > 1 && Self.mayConcernOneRequest(error) {

@@ -19,6 +19,11 @@ package struct EditDestination: Equatable, Sendable {
     package var owner: String? { options.owner }
     package var draft: String? { options.request?.draft }
 
+    /// `nil` unless the request names both a draft and the ID of its dataset.
+    package var draftID: DraftID? {
+        draft.flatMap { name in options.request?.dataset.map { DraftID(dataset: $0, name: name) } }
+    }
+
     /// For a write that adds no content, and may therefore use the reserved space and exceed the quota.
     package var asRemoval: EditDestination {
         var removal = self

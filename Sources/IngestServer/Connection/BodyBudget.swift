@@ -37,14 +37,16 @@ package final class BodyBudget: Sendable {
     ///
     /// - Parameter owner: That of the request's token; `nil` without access control.
     package func withMemory<Value>(
-        byteCount: Int, for owner: String?, _ body: () async throws -> Value
+        byteCount: Int, for owner: String?, within limit: Duration? = nil,
+        _ body: () async throws -> Value
     ) async throws -> Value {
+        let limit = limit ?? Self.waitLimit
         do {
-            return try await memory.withUnits(byteCount, for: owner, timeout: Self.waitLimit, body)
+            return try await memory.withUnits(byteCount, for: owner, timeout: limit, body)
         } catch is AsyncSemaphore.TimedOut {
             throw Problem(
                 .tooManyRequests,
-                "no memory for the request body became available within \(Self.waitLimit.components.seconds) s; "
+                "no memory for the request body became available within \(limit.components.seconds) s; "
                     + "retry with fewer concurrent requests, or raise data.memory",
                 retryAfterSeconds: 5)
         }

@@ -18,11 +18,13 @@ import ShardStorage
 package struct PeerResponder: HTTPResponder {
     package typealias Context = APIContext
     package typealias Reads = @Sendable (ByteBuffer) async throws -> [ByteBuffer]
+    package typealias Writes = @Sendable (ByteBuffer) async throws -> ByteBuffer
     package typealias Forwarded = @Sendable (Request, RequestTarget, APIContext) async -> Response
 
     /// A connection keeps its largest ciphertext buffer, and each batch in progress has a connection.
     private static let pieceByteCount = 480 << 10
     private static let readRequestByteCountLimit = 1 << 20
+    private static let writeByteCountLimit = 2 << 20
     /// Enough for half a million shards.
     private static let receiptByteCountLimit = 64 << 20
 
@@ -32,12 +34,14 @@ package struct PeerResponder: HTTPResponder {
     private let reads: Reads
     private let info: @Sendable () -> ClusterInfo
     private let forwarded: Forwarded
+    private let writes: Writes
     private let log: Logger
     private let proven = ProvenPeers()
 
     package init(
         peer: LocalPeer, intake: ShardIntake, reader: BlockReader, reads: @escaping Reads,
-        info: @escaping @Sendable () -> ClusterInfo, forwarded: @escaping Forwarded, log: Logger
+        info: @escaping @Sendable () -> ClusterInfo, forwarded: @escaping Forwarded,
+        writes: @escaping Writes, log: Logger
     ) {
         self.peer = peer
         self.intake = intake
@@ -45,6 +49,7 @@ package struct PeerResponder: HTTPResponder {
         self.reads = reads
         self.info = info
         self.forwarded = forwarded
+        self.writes = writes
         self.log = log
     }
 
@@ -99,6 +104,10 @@ package struct PeerResponder: HTTPResponder {
             let receipt = try await store(transfer, body, on: holder)
             TransferMetrics.record(.receive, since: start)
             return try .json(receipt)
+        case .write(let index):
+            try await intake.catchUp(to: index)
+            return Self.ok(
+                try await writes(request.body.collect(upTo: Self.writeByteCountLimit)))
         case .forwarded(_, let text):
             let target = try RequestTarget(text)
             guard target.path.first == Array("uploads".utf8) else { throw PeerRequestError.unknown }

@@ -25,6 +25,9 @@ package enum PeerRequest: Equatable, Sendable {
     case finishRecovery
     /// Makes a root record durable once the peer has applied `minimumIndex`. Since release 0.5.0.
     case saveRecord(UploadID, minimumIndex: LogIndex)
+    /// The body is a small write to a draft. Any status but 200 means that it was not stored.
+    /// Requires cluster version 6.
+    case write(minimumIndex: LogIndex)
     /// A client's request for an upload that the peer coordinates.
     case forwarded(method: String, target: String)
 
@@ -33,7 +36,7 @@ package enum PeerRequest: Equatable, Sendable {
     package var method: String {
         switch self {
         case .clusterInfo, .state, .audit, .appliedIndex, .block: "GET"
-        case .signReceipt, .read, .finishRecovery, .saveRecord: "POST"
+        case .signReceipt, .read, .finishRecovery, .saveRecord, .write: "POST"
         case .store: "PUT"
         case .forwarded(let method, _): method
         }
@@ -51,6 +54,7 @@ package enum PeerRequest: Equatable, Sendable {
         case .read: "/peer/reads"
         case .finishRecovery: "/peer/finish-recovery"
         case .saveRecord(let id, let index): "/peer/records/\(id)?index=\(index)"
+        case .write(let index): "/peer/writes?index=\(index)"
         case .store(let transfer): Self.target(of: transfer)
         case .forwarded(_, let target): Self.forwardingPrefix + target
         }
@@ -81,7 +85,7 @@ package enum PeerRequest: Equatable, Sendable {
         switch self {
         case .clusterInfo, .block, .read: true
         case .state, .audit, .appliedIndex, .signReceipt, .store, .finishRecovery, .saveRecord,
-            .forwarded:
+            .write, .forwarded:
             false
         }
     }
@@ -107,6 +111,8 @@ package enum PeerRequest: Equatable, Sendable {
         case ("POST", "receipts", 2): self = .signReceipt
         case ("POST", "reads", 2): self = .read
         case ("POST", "finish-recovery", 2): self = .finishRecovery
+        case ("POST", "writes", 2):
+            self = .write(minimumIndex: LogIndex(rawValue: try query.number("index")))
         case ("POST", "records", 3):
             guard let id = UploadID(words[2]) else { throw .invalid("record") }
             self = .saveRecord(id, minimumIndex: LogIndex(rawValue: try query.number("index")))

@@ -14,14 +14,17 @@ package struct SignedReceipt: Codable, Sendable {
     package let fileBytes: Int
     /// Base64 of the Ed25519 signature.
     package let signature: String
+    /// It has not left this process, and needs no signature. It is never encoded.
+    private var isLocal = false
 
     package enum CodingKeys: String, CodingKey {
         case shard, upload, number, peer, storage, generation, signature
         case fileBytes = "file_bytes"
     }
 
+    /// - Parameter identity: `nil` for a file that this daemon has sent to one of its own holders.
     package init(
-        _ receipt: Receipt, shard: CID, upload: UploadID, number: Int, identity: PeerIdentity
+        _ receipt: Receipt, shard: CID, upload: UploadID, number: Int, identity: PeerIdentity?
     ) throws {
         self.shard = shard.description
         self.upload = upload.description
@@ -31,7 +34,8 @@ package struct SignedReceipt: Codable, Sendable {
         generation = receipt.generation
         fileBytes = receipt.fileByteCount
         let message = Self.message(receipt, shard: shard, upload: upload, number: number)
-        signature = Data(try identity.sign(message, for: .receipt)).base64EncodedString()
+        signature = Data(try identity?.sign(message, for: .receipt) ?? []).base64EncodedString()
+        isLocal = identity == nil
     }
 
     /// What the receipt proves.
@@ -49,6 +53,7 @@ package struct SignedReceipt: Codable, Sendable {
         else { throw PeerError.badReceipt(peer, "it is for another shard") }
         let receipt = Receipt(
             peer: peer, storageID: storageID, generation: generation, fileByteCount: fileBytes)
+        if isLocal { return receipt }
         let message = Self.message(receipt, shard: shard, upload: upload, number: number)
         guard (owner ?? peer).signed(message, for: .receipt, signature: Array(signature)) else {
             throw PeerError.badReceipt(peer, "its signature does not match this shard")

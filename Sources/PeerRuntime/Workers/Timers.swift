@@ -28,6 +28,8 @@ package struct Timers: Sendable {
 
     package init() {}
 
+    /// Between the commands in which a holder confirms deleted files.
+    package var dropConfirmation: Duration { min(.seconds(2), housekeeping / 7) }
     /// Between checks for disks that were added, or that have returned.
     package var diskScan: Duration { diskProbe / 5 }
     /// Without progress, before work avoids a disk where it has a choice.

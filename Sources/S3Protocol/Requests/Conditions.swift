@@ -9,12 +9,17 @@ package struct Conditions: Sendable {
 
     /// - Parameter prefix: `x-amz-copy-source-` for the conditions on the source of a copy.
     package init(_ head: RequestHead, prefix: String = "") {
-        match = head[prefix + "if-match"]?.fields(separatedBy: ",").map(Self.unquoted)
-        noneMatch = head[prefix + "if-none-match"]?.fields(separatedBy: ",").map {
+        self.init { head[prefix + $0] }
+    }
+
+    /// - Parameter header: Looks up a header by its name in lowercase.
+    package init(header: (String) -> String?) {
+        match = header("if-match")?.fields(separatedBy: ",").map(Self.unquoted)
+        noneMatch = header("if-none-match")?.fields(separatedBy: ",").map {
             Self.unquoted($0.hasPrefix("W/") ? String($0.dropFirst(2)) : $0)
         }
-        modifiedSince = head[prefix + "if-modified-since"].flatMap(WallTime.init(httpDate:))
-        unmodifiedSince = head[prefix + "if-unmodified-since"].flatMap(WallTime.init(httpDate:))
+        modifiedSince = header("if-modified-since").flatMap(WallTime.init(httpDate:))
+        unmodifiedSince = header("if-unmodified-since").flatMap(WallTime.init(httpDate:))
     }
 
     /// The condition of one key of a `DeleteObjects`.

@@ -24,16 +24,15 @@ extension S3Call {
     /// Repeating a completion succeeds for as long as the object is the one that it created.
     func completeMultipartUpload() async throws -> Response {
         let target = try await writableBucket()
-        let write = try ObjectWrite(request, in: target, store: store)
+        let write = try ObjectWrite(request)
         return try await withDocument {
-            try await complete(MultipartCompletion(head, document: $0), as: write)
+            try await complete(MultipartCompletion(head, document: $0), as: write, in: target)
         }
     }
 
-    private func complete(_ completion: MultipartCompletion, as write: ObjectWrite) async throws
-        -> Response
-    {
-        let target = write.target
+    private func complete(
+        _ completion: MultipartCompletion, as write: ObjectWrite, in target: DraftBucket
+    ) async throws -> Response {
         let current = try await store.read(target.bucket) {
             try await $0.objects.object(at: request.key)
         }
@@ -51,7 +50,7 @@ extension S3Call {
             of: selected.files, reusableCount: selected.reusableCount(with: importer.cidOptions))
         let isLong =
             sizes.dropFirst(aligned).reduce(0, +) > Self.longWorkByteCount || sizes.count > 1000
-        if isLong { try await write.check(in: importer.destination) }
+        if isLong { try await write.check(in: importer.destination, of: store) }
         return try await respond(isLong: isLong) {
             var selected = selected
             if write.isDirectory {

@@ -19,7 +19,7 @@ extension S3Call {
         let source = try S3Protocol.CopySource(head)
         let algorithm = try head["x-amz-checksum-algorithm"].map(ChecksumAlgorithm.init(named:))
         let target = try await writableBucket()
-        let write = try ObjectWrite(request, in: target, store: store)
+        let write = try ObjectWrite(request)
         let (object, view, key) = try await open(source)
         let isSelf = (source.bucket, key) == (request.bucket, request.key)
         guard source.replacesMetadata || source.replacesTags || algorithm != nil || !isSelf else {
@@ -37,7 +37,7 @@ extension S3Call {
             && (amends || view.cidOptions == importer.cidOptions)
             && (algorithm == nil || algorithm == attributes.checksum?.algorithm)
         let isLong = !keepsBlocks && object.byteCount > Self.longWorkByteCount
-        if isLong { try await write.check(in: importer.destination) }
+        if isLong { try await write.check(in: importer.destination, of: store) }
         return try await respond(isLong: isLong) { [attributes] in
             var (copied, time) = (attributes, now)
             var file: TreeEntry?
@@ -103,8 +103,9 @@ extension S3Call {
             let summary = try await copy(
                 range, of: object, in: view, algorithm: upload.checksum?.algorithm, with: importer
             ) {
-                upload.changes(
+                let part = try upload.change(
                     settingPart: number, to: $0, $1, cidOptions: importer.cidOptions, time: now)
+                return upload.changes(adding: [part])
             }.summary
             return XMLWriter.document("CopyPartResult") {
                 $0.add(etag: summary.etag)
@@ -141,7 +142,8 @@ extension S3Call {
     private func copy(
         _ range: Range<Int>, of object: StoredObject, in view: BucketView,
         algorithm: ChecksumAlgorithm?,
-        with importer: FileImporter, changes: (TreeEntry, BodySummary) -> DraftRequest.Changes
+        with importer: FileImporter,
+        changes: (TreeEntry, BodySummary) throws -> DraftRequest.Changes
     ) async throws -> (file: TreeEntry, summary: BodySummary) {
         try await importer.importFile(
             byteCount: range.count,

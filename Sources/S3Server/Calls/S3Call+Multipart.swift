@@ -16,7 +16,7 @@ extension S3Call {
             key: request.key, target: target.draft, attributes: attributes, checksum: checksum,
             now: .wallClock())
         let destination = try await store.destination(in: target, for: token)
-        try await ObjectWrite(request, in: target, store: store).check(in: destination)
+        try await ObjectWrite(request).check(in: destination, of: store)
         let openCount = try await store.driver.read {
             MultipartUpload.count(among: $0.draftNames(of: target.dataset.id))
         }
@@ -45,12 +45,14 @@ extension S3Call {
             }
             expected.algorithm = algorithm
         }
-        let summary = try await importer.importFile(byteCount: expected.byteCount) {
+        let summary = try await store.parts.write(
+            number, of: upload, byteCount: expected.byteCount, with: importer
+        ) {
             try await receive(expected, from: readBody, into: $0)
-        } changes: {
-            upload.changes(
+        } change: {
+            try upload.change(
                 settingPart: number, to: $0, $1, cidOptions: importer.cidOptions, time: now)
-        }.summary
+        }
         var response = Response(status: .ok)
         response.set(etag: summary.etag, checksum: summary.checksum)
         return response

@@ -41,7 +41,7 @@ extension S3Call {
     {
         var attributes = try ObjectAttributes(of: head)
         let target = try await writableBucket()
-        let write = try ObjectWrite(request, in: target, store: store)
+        let write = try ObjectWrite(request)
         let importer = try await importer(for: target)
         func changes(_ file: TreeEntry?, _ summary: BodySummary) -> DraftRequest.Changes {
             (attributes.etag, attributes.checksum) = (summary.etag, summary.checksum)
@@ -55,9 +55,23 @@ extension S3Call {
             }
             try await store.drafts.writer.write(
                 DraftRequest(changes(nil, summary)), to: importer.destination)
+        } else if let byteCount = expected.byteBound, try importer.isSmall(byteCount) {
+            summary = try await importer.withSmallBody(byteCount: byteCount) {
+                try await receive(expected, from: source, into: $0)
+            } use: { bytes, summary in
+                (attributes.etag, attributes.checksum) = (summary.etag, summary.checksum)
+                var cid = try await WriteForwarder(store: store).forward(
+                    bytes, as: write, attributes, time: now, to: importer.destination)
+                if cid == nil {
+                    cid = try await importer.write(small: &bytes) { changes($0, summary) }.cid
+                        .description
+                }
+                response[ObjectAttributes.cidHeader] = cid
+                return summary
+            }
         } else {
             if expected.byteBound ?? .max > SmallFile.byteLimit {
-                try await write.check(in: importer.destination)
+                try await write.check(in: importer.destination, of: store)
             }
             let imported = try await importer.importFile(
                 byteCount: expected.byteBound,

@@ -51,34 +51,72 @@ struct FileImporter: Sendable {
     ///   - changes: Gets the file and the result of `content`.
     func importFile<Summary>(
         byteCount: Int?, content: (Sink) async throws -> Summary,
-        changes: (TreeEntry, Summary) -> DraftRequest.Changes
+        changes: (TreeEntry, Summary) throws -> DraftRequest.Changes
     ) async throws -> (file: TreeEntry, summary: Summary) {
-        let options = try destination.importOptions()
-        if let byteCount, SmallFile.canHold(byteCount: byteCount, options: options) {
-            return try await BodyBudget.shared.withMemory(byteCount: byteCount, for: token?.owner) {
-                var bytes = ByteBuffer()
-                let summary = try await content { bytes.setOrWriteImmutableBuffer($0) }
-                let scratch = store.maker.peer.storage.scratch
-                let small = try bytes.withUnsafeReadableBytes {
-                    try SmallFile($0, options: options, scratch: scratch)
-                }
-                bytes = ByteBuffer()
-                let file = TreeEntry(small.entry)
-                try await store.drafts.writer.write(
-                    DraftRequest(changes(file, summary), payload: small.payload), to: destination)
-                return (file, summary)
+        if let byteCount, try isSmall(byteCount) {
+            return try await withSmallBody(byteCount: byteCount, content: content) {
+                bytes, summary in
+                (try await write(small: &bytes) { try changes($0, summary) }, summary)
+            }
+        }
+        let slot = try await takeSlot()
+        defer { withExtendedLifetime(slot) {} }
+        // An object's conditions can depend on the view, so only a part skips the draft's queue.
+        if let byteCount, destination.draft.flatMap(MultipartUpload.id(ofDraft:)) != nil {
+            return try await writeParts(expecting: byteCount) { layer in
+                let imported = try await runPipeline(into: layer, content)
+                return (try changes(imported.file, imported.summary), imported)
             }
         }
         return try await withLayer(expecting: byteCount, holding: []) { layer in
-            let (file, summary) = try await runPipeline(into: layer, startingWith: [], content)
-            // An object's conditions can depend on the view, so only a part skips the batch.
-            if byteCount != nil, destination.draft.flatMap(MultipartUpload.id(ofDraft:)) != nil {
-                try await store.drafts.writer.write(
-                    changes(file, summary), completing: layer, to: destination)
-            } else {
-                try await write(changes(file, summary), of: file, from: layer)
-            }
+            let (file, summary) = try await runPipeline(into: layer, content)
+            try await write(changes(file, summary), of: file, from: layer)
             return (file, summary)
+        }
+    }
+
+    /// Whether a file of this size is imported in memory, and shares the batch of its draft.
+    func isSmall(_ byteCount: Int) throws -> Bool {
+        SmallFile.canHold(byteCount: byteCount, options: try destination.importOptions())
+    }
+
+    /// Collects a small body, which counts against the `BodyBudget` until `use` returns.
+    func withSmallBody<Summary, Value>(
+        byteCount: Int, content: (Sink) async throws -> Summary,
+        use: (inout ByteBuffer, Summary) async throws -> Value
+    ) async throws -> Value {
+        try await BodyBudget.shared.withMemory(byteCount: byteCount, for: token?.owner) {
+            var bytes = ByteBuffer()
+            let summary = try await content { bytes.setOrWriteImmutableBuffer($0) }
+            return try await use(&bytes, summary)
+        }
+    }
+
+    /// - Parameter bytes: Is emptied as soon as the blocks exist.
+    func write(small bytes: inout ByteBuffer, changes: (TreeEntry) throws -> DraftRequest.Changes)
+        async throws -> TreeEntry
+    {
+        let (options, scratch) = (try destination.importOptions(), store.maker.peer.storage.scratch)
+        let small = try bytes.withUnsafeReadableBytes {
+            try SmallFile($0, options: options, scratch: scratch)
+        }
+        bytes = ByteBuffer()
+        let file = TreeEntry(small.entry)
+        try await store.drafts.writer.write(
+            DraftRequest(changes(file), payload: small.payload), to: destination)
+        return file
+    }
+
+    /// Writes the parts that `body` imports, in the upload that has their blocks. The caller holds a
+    /// slot.
+    func writeParts<Value>(
+        expecting byteCount: Int,
+        _ body: (LayerBuilder) async throws -> (DraftRequest.Changes, Value)
+    ) async throws -> Value {
+        try await withLayer(expecting: byteCount, holding: []) { layer in
+            let (changes, value) = try await body(layer)
+            try await store.drafts.writer.write(changes, completing: layer, to: destination)
+            return value
         }
     }
 
@@ -94,6 +132,8 @@ struct FileImporter: Sendable {
     ) async throws -> TreeEntry {
         let aligned = try alignedCount(of: files, reusableCount: reusableCount)
         let rechunked = files.dropFirst(aligned).reduce(0) { $0 + Int(clamping: $1.fileByteCount) }
+        let slot = try await takeSlot()
+        defer { withExtendedLifetime(slot) {} }
         return try await withLayer(
             expecting: rechunked + 1, holding: holders, storesBlocks: files.count > 1
         ) { layer in
@@ -145,7 +185,7 @@ struct FileImporter: Sendable {
             DraftRequest(changes, payload: payload), to: destination)
     }
 
-    /// Holds an upload slot, and ends the layer's upload according to the outcome of `body`.
+    /// Ends the layer's upload according to the outcome of `body`. The caller holds a slot.
     ///
     /// - Parameters:
     ///   - holders: Empty if all blocks are new.
@@ -154,8 +194,6 @@ struct FileImporter: Sendable {
         expecting byteCount: Int?, holding holders: [UploadID], storesBlocks: Bool = true,
         _ body: (LayerBuilder) async throws -> Value
     ) async throws -> Value {
-        let slot = try await takeSlot()
-        defer { withExtendedLifetime(slot) {} }
         var own = destination
         (own.options.expectedByteCount, own.options.sources) = (byteCount, holders)
         var plan = own.plan()
@@ -171,7 +209,7 @@ struct FileImporter: Sendable {
         return try await layer.ending { try await body(layer) }
     }
 
-    private func takeSlot() async throws -> UploadSlot {
+    func takeSlot() async throws -> UploadSlot {
         let owner = try await store.maker.owners.shareHolder(token?.owner, author: token?.id)
         let deadline = ContinuousClock.now + Self.slotTimeout
         return try await Backoff(first: .milliseconds(5), limit: .milliseconds(100)).retry {
@@ -181,8 +219,8 @@ struct FileImporter: Sendable {
         }
     }
 
-    private func runPipeline<Summary>(
-        into layer: LayerBuilder, startingWith aligned: ArraySlice<FileSource>,
+    func runPipeline<Summary>(
+        into layer: LayerBuilder, startingWith aligned: ArraySlice<FileSource> = [],
         _ content: (Sink) async throws -> Summary
     ) async throws -> (file: TreeEntry, summary: Summary) {
         var summary: Summary?

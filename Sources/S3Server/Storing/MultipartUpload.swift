@@ -123,21 +123,22 @@ struct MultipartUpload: Sendable {
             attributes: stored)
     }
 
-    /// Adds or replaces a part, unless the upload has ended meanwhile.
-    func changes(
+    func change(
         settingPart number: Int, to file: TreeEntry, _ summary: BodySummary, cidOptions: String?,
         time: Int64
-    ) -> DraftRequest.Changes {
+    ) throws -> PathChange {
         var attributes = ObjectAttributes()
         (attributes.etag, attributes.checksum) = (summary.etag, summary.checksum)
         var stored = attributes.stored
         stored["cid-options"] = cidOptions
-        return .planned { [stored] view in
+        return PathChange(try Self.path(ofPart: number), .put(file), time: time, attributes: stored)
+    }
+
+    /// Adds or replaces parts, unless the upload has ended meanwhile.
+    func changes(adding parts: [PathChange]) -> DraftRequest.Changes {
+        .planned { view in
             guard try await MultipartUpload(id: id, in: view) != nil else { throw Self.missing }
-            return [
-                PathChange(
-                    try Self.path(ofPart: number), .put(file), time: time, attributes: stored)
-            ]
+            return parts
         }
     }
 

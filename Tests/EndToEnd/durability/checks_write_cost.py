@@ -11,11 +11,10 @@ from daemon import eventually, expect
 from datasets.checks_edits import put
 from disks.servers import Servers
 from durability.checks_disk import debug_daemon
+from durability.concurrent_writes import Writers, listen_on, put_parts_together
 from durability.journal import NO_CHECKPOINTS
 from forms import random_bytes
 from operations.checks_status import metrics
-from s3_clients import listening
-from s3_requests import S3Client
 
 # Too few for a merge.
 WRITE_COUNT = 5
@@ -31,6 +30,9 @@ REFERENCE_BUDGETS = {
     'put': {'commands': 1, 'syncs': 20, 'files': 25, 'directories': 0, 'spools': 0, 'requests': 4, 'receipts': 5},
     'part': {'commands': 1, 'syncs': 51, 'files': 39, 'directories': 12, 'spools': 0, 'requests': 8, 'receipts': 12},
 }
+# For each object of 24 writers on three servers, and for each of 8 parts that arrive together. They include the merges,
+# the confirmations of drops and the join that follow.
+CONCURRENT_BUDGETS = {'put': {'commands': 0.75, 'syncs': 3.5}, 'part': {'commands': 6, 'syncs': 30}}
 # Without what is written periodically, such as probes, facts and the clock.
 OF_WRITES = r'\S*/(journal$|shards|staging|received|roots/)'
 POINT_PATTERNS = {
@@ -58,9 +60,8 @@ class Meter:
                 'INGESTD_DISK_POINTS': str(log),
             }
         self.coordinator = self.cluster.peers[0]
-        environment, api = listening()
-        self.coordinator.environment |= environment
-        self.s3 = S3Client(api)
+        self.clients = listen_on(self.cluster.peers)
+        self.s3 = self.clients[0]
 
     def measure(self, write):
         """The commands of the cheapest write of a series, whether it was a series, and the syncs by file."""
@@ -77,6 +78,19 @@ class Meter:
             count = syncs.pop(point)
             expect(count <= passes or not point.endswith('.new'), '%s happened %d times', point, count)
         return min(commands), max(seconds) < SERIES_SECONDS, syncs
+
+    def total(self, work):
+        """The commands and syncs of `work`, which returns its number of writes, and of the background work."""
+        before = self._quiet_costs()
+        count = work()
+        return {name: round(cost / count, 2) for name, cost in (self._quiet_costs() - before).items()}
+
+    def _quiet_costs(self):
+        # A join begins after one housekeeping interval without changes, and a spare upload expires after two.
+        index = None
+        while index != (index := self._applied_index()):
+            time.sleep(2.5)
+        return collections.Counter(commands=index, syncs=self.costs()['syncs'])
 
     def _applied_index(self):
         return int(self.coordinator.api.get_json('/state/digest')['applied_index'])
@@ -154,6 +168,19 @@ def coded_writes_keep_their_budgets(bench):
     expect_budgets(bench, {'INGESTD_CLUSTER_ERASURE': '2+1'}, CODED_BUDGETS)
 
 
+def expect_shared_batches(meter):
+    writers = Writers(meter.clients * 8)
+    found = {
+        'put': meter.total(lambda: writers.run(count=8)),
+        'part': meter.total(lambda: put_parts_together(meter.s3, 'bucket/together', 8, 5 * MIB)),
+    }
+    expect(not writers.failures, 'writes have failed: %s', writers.failures)
+    writers.expect_stored(meter.s3)
+    within = [found[kind][name] <= most for kind, budget in CONCURRENT_BUDGETS.items() for name, most in budget.items()]
+    expect(all(within), 'concurrent writes cost %s, not %s', found, CONCURRENT_BUDGETS)
+    return found
+
+
 @mark('ci')
 def writes_of_the_reference_installation_keep_their_budgets(bench):
     settings = NO_CHECKPOINTS | {'INGESTD_STORAGE_CAPACITY': '2GiB'}
@@ -180,6 +207,7 @@ def writes_of_the_reference_installation_keep_their_budgets(bench):
         for kind, costs in found.items():
             budget = REFERENCE_BUDGETS[kind]
             expect(all(costs[name] <= budget[name] for name in costs), 'a %s costs %s, not %s', kind, costs, budget)
+        bench.note += f'; together: {expect_shared_batches(meter)}'
 
 
 @mark('ci')

@@ -1,0 +1,141 @@
+import CoreMetrics
+import EditService
+import IngestServer
+import Logging
+import Multiformats
+import NIOCore
+import PeerRuntime
+import PeerTransport
+import Pinset
+import S3Protocol
+
+/// Passes the small PUTs of a contended draft to one peer, where they share a batch (RFC 0031).
+///
+/// A message is the length of a `ForwardedWrite`, that value and the content. A response is
+/// `stored <cid>`, `declined`, or an S3 error's code and message.
+struct WriteForwarder: Sendable {
+    /// The sender has given up, or may soon.
+    private struct Outdated: Error {}
+
+    /// The sender holds memory too, so two peers could wait for each other.
+    private static let memoryTimeout = Duration.milliseconds(500)
+
+    let store: BucketStore
+
+    // MARK: Sending
+
+    /// - Returns: The CID of the file, or `nil` if the caller has to store it.
+    /// - Throws: The error of the write, or `serviceUnavailable` if its outcome is unknown.
+    func forward(
+        _ content: ByteBuffer, as write: ObjectWrite, _ attributes: ObjectAttributes, time: Int64,
+        to destination: EditDestination
+    ) async throws -> String? {
+        guard let client = store.maker.client as? PeerClient,
+            let peer = try await target(for: destination), !client.isSilent(peer.peer),
+            routes({ $0.begin(sendingTo: peer.peer, at: .now) })
+        else { return nil }
+        var hasFailed = true
+        defer { routes { $0.end(sendingTo: peer.peer, hasFailed: hasFailed, at: .now) } }
+        var forwarded = ForwardedWrite(options: destination.options)
+        (forwarded.intent, forwarded.quotaByteCount) = (
+            destination.intent, destination.quotaByteCount
+        )
+        forwarded.actor = AuditActor.current.first ?? AuditActor()
+        (forwarded.key, forwarded.time) = (write.key, Int(time))
+        (forwarded.attributes, forwarded.conditions) = (attributes.stored, write.conditionHeaders)
+        switch await client.deliver(
+            write: Self.message(forwarded, content), minimumIndex: store.driver.position.applied,
+            to: peer)
+        {
+        case .answered(let response):
+            let words = String(buffer: response).split(separator: " ", maxSplits: 1)
+            let (verdict, detail) = (words.first ?? "", String(words.dropFirst().first ?? ""))
+            if verdict == "declined" { return nil }
+            if verdict == "stored" {
+                hasFailed = false
+                Counter(label: "ingestd_draft_forwarded_total").increment()
+                return detail
+            }
+            let code = S3Error.Code(rawValue: String(verdict)) ?? .internalError
+            hasFailed = code.status >= 500
+            throw S3Error(code, detail)
+        case .undelivered(let error):
+            store.maker.log.info(
+                "cannot forward a write; storing it here", metadata: ["error": "\(error)"])
+            return nil
+        case .unknown(let error):
+            throw S3Error(
+                .serviceUnavailable, "the write may or may not have been stored (\(error)); retry")
+        }
+    }
+
+    private func target(for destination: EditDestination) async throws -> PeerRecord? {
+        guard let draft = destination.draftID, routes({ $0.isContended(draft, at: .now) }) else {
+            return nil
+        }
+        return try await store.driver.read(.applied) { [own = store.maker.peer.id] state in
+            guard state.clusterVersion >= 6 else { return nil }
+            let candidates = state.members.filter { $0.status == .up && !$0.isDraining }
+            let target = WriteRoutes.target(for: draft, among: candidates.map(\.peer))
+            return candidates.first { $0.peer == target && $0.peer != own }
+        }
+    }
+
+    private func routes<Value: Sendable>(_ change: (inout WriteRoutes) -> Value) -> Value {
+        store.drafts.writer.updateRoutes(change)
+    }
+
+    private static func message(_ write: ForwardedWrite, _ content: ByteBuffer) -> ByteBuffer {
+        let head = write.encoded
+        var message = ByteBuffer()
+        message.reserveCapacity(4 + head.count + content.readableBytes)
+        message.writeInteger(UInt32(head.count))
+        message.writeBytes(head)
+        message.writeImmutableBuffer(content)
+        return message
+    }
+
+    // MARK: Receiving
+
+    /// - Throws: Only if nothing has been written.
+    func respond(to message: ByteBuffer) async throws -> ByteBuffer {
+        var content = message
+        guard let count = content.readInteger(as: UInt32.self),
+            let head = content.readBytes(length: Int(count))
+        else { throw S3Error(.incompleteBody, "the forwarded write is incomplete") }
+        let forwarded = try ForwardedWrite(decoding: head)
+        return try await BodyBudget.shared.withMemory(
+            byteCount: content.readableBytes, for: forwarded.actor.owner, within: Self.memoryTimeout
+        ) {
+            do {
+                let cid = try await forwarded.actor.perform { try await write(content, forwarded) }
+                return ByteBuffer(string: "stored \(cid)")
+            } catch is Outdated {
+                return ByteBuffer(string: "declined")
+            } catch {
+                let failure = store.failure(error, requestID: "forwarded")
+                return ByteBuffer(string: "\(failure.code.rawValue) \(failure.message)")
+            }
+        }
+    }
+
+    private func write(_ content: ByteBuffer, _ forwarded: ForwardedWrite) async throws -> CID {
+        var destination = EditDestination(
+            options: forwarded.options, intent: forwarded.intent,
+            quotaByteCount: forwarded.quotaByteCount)
+        destination.options.coordinator = store.maker.peer.id
+        let write = try ObjectWrite(key: forwarded.key, headers: forwarded.conditions)
+        let (attributes, time) = (
+            ObjectAttributes(stored: forwarded.attributes), Int64(forwarded.time)
+        )
+        let importer = FileImporter(store: store, destination: destination, token: nil)
+        var content = content
+        return try await importer.write(small: &content) { file in
+            write.changes(setting: file, attributes, time: time) {
+                // After a pause of this peer, the client may have written the key again.
+                let age = Duration.milliseconds(LogTime.wallClock().milliseconds - time)
+                guard age < PeerClient.writeTimeout else { throw Outdated() }
+            }
+        }.cid
+    }
+}
