@@ -56,9 +56,15 @@ extension DatasetEditor {
             let other = try drafts.compactMap(\.cidOptions).first { options in
                 try version.map { try ImportOptions(recorded: options).mayProduce($0.root) } ?? true
             }
+            // A rollback pins an earlier version's root, and records no options itself.
+            let recorded =
+                version?.version?.cidOptions
+                ?? version.flatMap { newest in
+                    state.claims(on: newest.root).lazy.compactMap(\.version)
+                        .filter { $0.dataset == id }.compactMap(\.cidOptions).first
+                }
             return DatasetCIDOptions(
-                dataset: address.dataset, root: version?.root,
-                recorded: own ?? version?.version?.cidOptions ?? other)
+                dataset: address.dataset, root: version?.root, recorded: own ?? recorded ?? other)
         }
         if options.recorded == nil, let root = options.root {
             options.inferred = try await inferCIDOptions(of: root, in: reader.open(root))

@@ -103,6 +103,21 @@ struct VersionAttributeTests {
         }
     }
 
+    @Test func anEditAfterARollbackHasTheCIDOptionsOfTheRestoredVersion() async throws {
+        try await InProcessAPI.run { api in
+            // No profile has this chunker, so the options cannot be inferred from the root.
+            try await api.addTree(["a": "0123456789"], "name=data&cid-version=1&chunker=size-4")
+            let root = try await api.newestVersion(of: "data").pin.root
+            try await api.put(["b": "b"], "name=data&target=/")
+            try await api.perform(.post, "/pins/\(root)?fetch=true&name=data&source=data@1")
+            try await api.put(["c": "0123456789"], "name=data&target=/")
+            let (old, new) = (
+                try await api.signed("HEAD /data/a"), try await api.signed("HEAD /data/c")
+            )
+            #expect(new.header("x-amz-meta-cid") == old.header("x-amz-meta-cid"))
+        }
+    }
+
     @Test(arguments: [false, true])
     func aRollbackRestoresAttributesAlthoughTheRootIsTheNewest(isOlder: Bool) async throws {
         try await InProcessAPI.run { api in
