@@ -9,6 +9,8 @@ import ShardPlanner
 extension CompactionMachine {
     /// The switch names every joined shard, and must fit a log entry.
     static let roundShardLimit = 8192
+    /// With fewer shards, their records take too little memory to be worth rewriting larger ones.
+    static let crowdedShardCount = 250_000
 
     /// The small shards that a round joins besides rewriting the sparse ones.
     func smallShards(of round: Round, in state: PinsetState) -> Set<CID> {
@@ -46,7 +48,7 @@ extension CompactionMachine {
             guard layouts.count == users.count,
                 layouts.reduce(0, { $0 + $1.stacks.count }) <= Self.roundStackLimit
             else { continue }
-            let due = dueShards(among: group, of: layouts)
+            let due = dueShards(among: group, of: layouts, in: state)
             let isSparse = isDraft && users == [layer] && isSparse(group, of: own, in: state)
             guard isSparse || !due.isEmpty else { continue }
             let small = Set(fitting(due, of: layouts, in: state).map(\.description.cid))
@@ -66,10 +68,19 @@ extension CompactionMachine {
         (layout.shardLimitByteCount ?? ShardPacker.defaultLimitByteCount) / joinCount
     }
 
+    /// Shards below this size are joined, if the cluster has that many.
+    func joinedByteCount(ofSmall byteCount: Int, shardCount: Int) -> Int {
+        shardCount < Self.crowdedShardCount
+            ? min(byteCount, ShardPacker.defaultLimitByteCount / joinCount) : byteCount
+    }
+
     /// The highest size tier that has enough small shards, and all tiers below it, in their order.
     /// Every copy of a block thus moves it to a shard of a higher tier.
-    private func dueShards(among group: [ShardRecord], of layouts: [Layout]) -> [ShardRecord] {
-        let limit = layouts.map(smallByteCount).min() ?? 0
+    private func dueShards(among group: [ShardRecord], of layouts: [Layout], in state: PinsetState)
+        -> [ShardRecord]
+    {
+        let limit = joinedByteCount(
+            ofSmall: layouts.map(smallByteCount).min() ?? 0, shardCount: state.shardCount)
         let sizes = group.map(\.description.payloadByteCount).filter { $0 < limit }.sorted(by: >)
         let tiers = SizeTiers(fanIn: joinCount, itemLimit: sizes.count)
         guard let first = tiers.groups(ofSizes: sizes).first else { return [] }

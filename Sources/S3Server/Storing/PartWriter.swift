@@ -10,7 +10,7 @@ import Synchronization
 /// Stores the concurrent parts of a multipart upload in one shard, with one write (RFC 0031).
 ///
 /// Only complete bodies join a batch, so a part fails alone until then. A shard of several parts is
-/// usually large enough never to be joined.
+/// usually too large to be joined.
 final class PartWriter: Sendable {
     typealias Change = @Sendable (TreeEntry, BodySummary) throws -> PathChange
 

@@ -83,6 +83,15 @@ import Testing
         }
     }
 
+    @Test func batchesOfPartsAreJoinedOnlyInAClusterOfManyShards() throws {
+        let machine = CompactionMachine(
+            coordinator: try PeerID(publicKey: [UInt8](repeating: 1, count: 32)))
+        let few = machine.joinedByteCount(ofSmall: 128 << 20, shardCount: 249_999)
+        #expect((8 << 20) < few && few < (16 << 20))
+        #expect(machine.joinedByteCount(ofSmall: 128 << 20, shardCount: 250_000) == 128 << 20)
+        #expect(machine.joinedByteCount(ofSmall: 2000, shardCount: 1) == 2000)
+    }
+
     @Test func aJoinWaitsForFreeSpaceInsteadOfUsingTheReserve() async throws {
         try await StandalonePeer.run { host in
             try await Self.writeFiles(Array(repeating: 1000, count: 9), on: host)
