@@ -20,6 +20,8 @@ package final class SpillTable {
     private var tiers: [[StoredRun]] = []
     private var filterByteCount = 0
     private var failure: (any Error)?
+    /// Most callers look a key up and then set it, which would read its run again.
+    private var lastRead: (key: SpillKey, value: UInt64?)?
 
     private struct StoredRun {
         let run: SortedRun
@@ -109,6 +111,13 @@ package final class SpillTable {
 
     private func lookupInRuns(_ key: SpillKey) throws -> UInt64? {
         guard !tiers.isEmpty else { return nil }
+        if let lastRead, lastRead.key == key { return lastRead.value }
+        let value = try readRuns(key)
+        lastRead = (key, value)
+        return value
+    }
+
+    private func readRuns(_ key: SpillKey) throws -> UInt64? {
         let hash = mixer.hash(key)
         for tier in tiers {
             for stored in tier.reversed() where stored.filter?.mayContain(hash) ?? true {
@@ -120,6 +129,7 @@ package final class SpillTable {
 
     /// Moves the memory part into a new run and merges tiers that are full.
     private func spill() throws {
+        lastRead = nil
         var writer = try makeWriter(entryCount: recent.count)
         try recent.drainSorted { entries in
             for entry in entries { try writer.append(entry.key, entry.value) }
