@@ -3,6 +3,7 @@ import dataclasses
 import io
 import tarfile
 import zipfile
+from concurrent.futures import ThreadPoolExecutor
 
 from calls import call
 from client import REFUSED, Client
@@ -13,7 +14,7 @@ from datasets.checks_edits import put
 from edit_model.comparison import expect_equal
 from edit_model.inputs import DIRECTORIES, is_bulk
 from edit_model.model import Attributes, Change, Dataset, applied, attributes_of, without_attributes
-from s3_requests import S3Client, etag_of
+from s3_requests import S3Client, etag_of, etag_of_parts, metadata_headers
 from trees import read_tree, synchronize
 
 
@@ -34,7 +35,31 @@ class Teams:
     def steps(self):
         return [
             self.put_archive, self.import_directory, self.import_bucket, self.tag_object, self.tag_committed_object,
-            self.import_over_object, self.lock_version, self.apply_retention, self.mirror_and_back]
+            self.import_over_object, self.lock_version, self.apply_retention, self.mirror_and_back,
+            self.write_in_parallel]
+
+    def write_in_parallel(self, dataset):
+        """Small objects through all servers, which forward them, and parts that share a shard on one."""
+        prefix, write = self._inputs.new_name('d2/parallel'), self._service.s3_write
+        changes = [self._inputs.object(f'{prefix}-{number}', self._random.randbytes(500)) for number in range(40)]
+        path, parts = f'{dataset.name}/{prefix}-parts', [self._inputs.first_part() for _ in range(3)]
+        upload = write(S3Client.begin_upload, path, {})
+
+        def put_object(change):
+            headers = metadata_headers(change.attributes.metadata)
+            write(S3Client.request, 'PUT', f'{dataset.name}/{change.path}', headers=headers, body=change.content)
+
+        def put_parts(s3):
+            list(pool.map(lambda number: s3.put_part(path, upload, number + 1, parts[number]), range(len(parts))))
+
+        with ThreadPoolExecutor(9) as pool:
+            list(pool.map(put_object, changes))
+            write(put_parts)
+        write(S3Client.complete_upload, path, upload, parts)
+        changes.append(Change(f'{prefix}-parts', b''.join(parts), Attributes(etag_of_parts(parts), {})))
+        self._comparison.record_edit(dataset, 's3', changes)
+        self._comparison.expect_bucket(dataset, [change.path for change in changes[-3:]])
+        return f'write {dataset.name}/{prefix}-* in parallel'
 
     # Archives and imports
 
