@@ -20,6 +20,7 @@ package struct S3Responder: HTTPResponder {
 
     let store: BucketStore
     let settings: S3Settings
+    let parts = PartWriter()
 
     private var services: ListenerServices { store.services }
 
@@ -66,7 +67,7 @@ package struct S3Responder: HTTPResponder {
             isHostKnown: settings.isOwn(host: authority), context: context, actor: &record.actor)
         let call = S3Call(
             request: request, id: id, token: token, chain: chain, http: http,
-            context: context, store: store,
+            context: context, store: store, parts: parts,
             bucketURL: settings.origin(ofHost: authority) + addressed.path(of: []),
             served: record.served)
         if request.operation.isRead { return try await run(call, upload: upload) }

@@ -58,7 +58,7 @@ struct DiskSeamTests {
             "ingest-cli/Interrupts.swift: _ = write(end, &byte, 1)",
             "PosixIO/StandardStreams.swift: _ = Glibc.open(\"/dev/null\", access)",
             "PosixIO/StandardStreams.swift: for (number, access) in [O_WRONLY, O_RDONLY, O_RDWR].enumerated()",
-            "ingest-cli/Support/Progress.swift: guard ioctl(STDERR_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else { return 80 }",
+            "ingest-cli/Support/Progress.swift: guard ioctl(descriptor, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else { return 80 }",
             "ingestd/StateCommand.swift: FileHandle.standardError.write(Data(\"Error: \\(error)\\n\".utf8))",
             "ingestd/CheckConfigCommand.swift: FileHandle.standardError.write(Data(lines.map { $0 + \"\\n\" }.joined().utf8))",
             "ingestd/IngestDaemon.swift: FileHandle.standardError.write(Data(\"warning: \\(warning)\\n\".utf8))",

@@ -23,7 +23,6 @@ struct BucketStore: Sendable {
     let digests = FileDigests()
     let md5Lanes = MD5Lanes()
     let openUploads = OpenUploadIndex()
-    let parts = PartWriter()
 
     var maker: UploadMaker { services.maker }
     var driver: any ReplicatedState { maker.peer.driver }

@@ -45,7 +45,7 @@ extension S3Call {
             }
             expected.algorithm = algorithm
         }
-        let summary = try await store.parts.write(
+        let summary = try await parts.write(
             number, of: upload, byteCount: expected.byteCount, with: importer
         ) {
             try await receive(expected, from: readBody, into: $0)

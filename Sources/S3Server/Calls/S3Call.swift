@@ -34,6 +34,7 @@ struct S3Call: Sendable {
     let http: Request
     let context: APIContext
     let store: BucketStore
+    let parts: PartWriter
     /// As the client has addressed the bucket, with a final slash.
     let bucketURL: String
     let served: ServedVersion

@@ -11,7 +11,7 @@ import S3Protocol
 
 /// Passes the small PUTs of a contended draft to one peer, where they share a batch (RFC 0031).
 ///
-/// A message is the length of a `ForwardedWrite`, that value and the content. A response is
+/// A message is a `ForwardedWrite` and the content, each after its length. A response is
 /// `stored <cid>`, `declined`, or an S3 error's code and message.
 struct WriteForwarder: Sendable {
     /// The sender has given up, or may soon.
@@ -85,12 +85,13 @@ struct WriteForwarder: Sendable {
         store.drafts.writer.updateRoutes(change)
     }
 
-    private static func message(_ write: ForwardedWrite, _ content: ByteBuffer) -> ByteBuffer {
+    static func message(_ write: ForwardedWrite, _ content: ByteBuffer) -> ByteBuffer {
         let head = write.encoded
         var message = ByteBuffer()
-        message.reserveCapacity(4 + head.count + content.readableBytes)
+        message.reserveCapacity(8 + head.count + content.readableBytes)
         message.writeInteger(UInt32(head.count))
         message.writeBytes(head)
+        message.writeInteger(UInt32(content.readableBytes))
         message.writeImmutableBuffer(content)
         return message
     }
@@ -99,11 +100,12 @@ struct WriteForwarder: Sendable {
 
     /// - Throws: Only if nothing has been written.
     func respond(to message: ByteBuffer) async throws -> ByteBuffer {
-        var content = message
-        guard let count = content.readInteger(as: UInt32.self),
-            let head = content.readBytes(length: Int(count))
+        var rest = message
+        // The body of a connection that was cut ends like a complete one.
+        guard let head = rest.readLengthPrefixedSlice(as: UInt32.self),
+            let content = rest.readLengthPrefixedSlice(as: UInt32.self)
         else { throw S3Error(.incompleteBody, "the forwarded write is incomplete") }
-        let forwarded = try ForwardedWrite(decoding: head)
+        let forwarded = try ForwardedWrite(decoding: Array(buffer: head))
         return try await BodyBudget.shared.withMemory(
             byteCount: content.readableBytes, for: forwarded.actor.owner, within: Self.memoryTimeout
         ) {
