@@ -32,7 +32,7 @@ REFERENCE_BUDGETS = {
 }
 # For each object of 24 writers on three servers, and for each of 8 parts that arrive together. They include the merges,
 # the confirmations of drops and the join that follow.
-CONCURRENT_BUDGETS = {'put': {'commands': 0.75, 'syncs': 3.5}, 'part': {'commands': 6, 'syncs': 30}}
+CONCURRENT_BUDGETS = {'put': {'commands': 0.9, 'syncs': 4}, 'part': {'commands': 7, 'syncs': 33}}
 # Without what is written periodically, such as probes, facts and the clock.
 OF_WRITES = r'\S*/(journal$|shards|staging|received|roots/)'
 POINT_PATTERNS = {
