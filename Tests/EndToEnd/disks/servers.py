@@ -125,9 +125,18 @@ def server(bench, disks, *init_flags, **settings):
 class ServerPeer(WithDisks, VotingPeer):
     """A cluster member whose `disks` and `init_flags` are passed to `ingestd init`."""
     init_flags = ()
+    before_outage = staticmethod(lambda: None)
 
     def init(self):
         return self.ingestd('init', *self._membership(), *self.init_flags, *self.disk_flags())
+
+    def stop(self):
+        self.before_outage()
+        super().stop()
+
+    def kill(self):
+        self.before_outage()
+        super().kill()
 
 
 class Servers(VotingCluster):
@@ -138,6 +147,7 @@ class Servers(VotingCluster):
 
     def __init__(self, bench, peers=3, disks=4, erasure=None, **settings):
         self._disk_count, self._erasure = disks, erasure
+        self._had_outage = False
         super().__init__(bench, peers, **settings)
 
     def make_peer(self, name, *arguments, disks=None, host=None, **settings):
@@ -147,7 +157,18 @@ class Servers(VotingCluster):
         # The others inherit the code.
         code = ['--erasure', self._erasure] if is_first and self._erasure else []
         peer.init_flags = ['--host', host or 'h' + name.removeprefix('p'), *code]
+        peer.before_outage = self._await_voters
         return peer
+
+    def _await_voters(self):
+        """A new cluster promotes its voters one at a time, and survives an outage only once it has three."""
+        is_first, self._had_outage = not self._had_outage, True
+        if is_first and len(self.running) >= 3:
+            self.expect_voters(3)
+
+    def __exit__(self, *failure):
+        self._had_outage = True
+        return super().__exit__(*failure)
 
     @property
     def disks(self):
