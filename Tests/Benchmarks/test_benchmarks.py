@@ -38,29 +38,27 @@ class PreflightTests(unittest.TestCase):
             self.assertIn(preflight.UNOPTIMIZED, (REPOSITORY / path).read_text())
 
 
-class CeilingTests(unittest.TestCase):
-    def ceiling(self, *daemons):
-        """Each daemon is {thread name: CPU seconds} for a transfer of 1 GB."""
+class StageTests(unittest.TestCase):
+    def rows(self, *daemons):
+        """Each daemon is {thread name: CPU seconds} for a transfer of 1 GiB."""
         threads = [usage.Thread(number, name, seconds, 0)
                    for number, daemon in enumerate(daemons) for name, seconds in daemon.items()]
         servers = [types.SimpleNamespace(process=types.SimpleNamespace(pid=number)) for number in range(len(daemons))]
         table = results.Table()
-        stages.StageProfile('Upload', servers, 10**9, [usage.Usage(0, 0, dict(enumerate(threads)))]).add_ceiling(table)
-        return table.rows[0]['Result']
+        stages.StageProfile('Upload', servers, 1 << 30, [usage.Usage(0, 0, dict(enumerate(threads)))]).add_stages(table)
+        return {row['Measurement']: row['Result'] for row in table.rows}
 
-    def test_the_busiest_thread_of_a_pool_is_no_limit(self):
-        self.assertEqual(self.ceiling({'hash-0': 0.9, 'hash-1': 0.1, 'NIO-SGLTN-0-#0': 0.2, 'NIO-SGLTN-0-#1': 0.1}),
-                         '5.0 GB/s (daemon: busiest event loop)')
-
-    def test_a_pool_is_limited_by_the_cores_or_by_having_one_thread(self):
-        self.assertEqual(self.ceiling({'hash-0': 8, 'hash-1': 8}), '2.0 GB/s (daemon: all 32 cores)')
-        self.assertEqual(self.ceiling({'hash-0': 2}), '0.5 GB/s (daemon: hash threads)')
-
-    def test_tasks_give_a_range_and_each_peer_has_its_own_cores(self):
+    def test_threads_are_summed_by_stage_and_negligible_stages_are_omitted(self):
         self.assertEqual(
-            self.ceiling({'oot.default-qos': 0.3, '-qos.overcommit': 0.1, 'DispatchWorker': 0.1},
-                         {'NIO-SGLTN-0-#0': 0.25}, {'NIO-SGLTN-0-#0': 0.2}),
-            '2.0 GB/s (coordinator: Swift tasks) to 4.0 GB/s (busiest other peer: busiest event loop)')
+            self.rows({'hash-0': 0.9, 'hash-1': 0.1, 'oot.default-qos': 0.3, 'DispatchWorker': 0.1, 'disk-0': 0.001}),
+            {'Upload, daemon: hash threads': '1.00 s/GiB (1.00–1.00); busiest thread 0.90',
+             'Upload, daemon: Swift tasks': '0.40 s/GiB (0.40–0.40); busiest thread 0.30'})
+
+    def test_a_cluster_reports_the_coordinator_and_the_busiest_other_peer(self):
+        self.assertEqual(
+            self.rows({'NIO-SGLTN-0-#0': 0.5}, {'NIO-SGLTN-0-#0': 0.2}, {'NIO-SGLTN-0-#0': 0.25}),
+            {'Upload, coordinator: event loops': '0.50 s/GiB (0.50–0.50); busiest thread 0.50',
+             'Upload, busiest other peer: event loops': '0.25 s/GiB (0.25–0.25); busiest thread 0.25'})
 
 
 @mock.patch.object(idle, 'note', mock.Mock())
