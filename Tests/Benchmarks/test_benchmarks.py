@@ -102,12 +102,14 @@ class PublishTests(unittest.TestCase):
 
     def test_a_missed_target_is_published_and_other_sections_stay(self):
         table = results.Table()
-        table.add_ratio('16 KiB files', results.Series([1]), 'MinIO', results.Series([4]), 1.2)
+        table.add_ratio('16 KiB files', results.Series([1]), 'MinIO', results.Series([4]))
+        table.add_bounded('Peak memory of the daemon', '300 MiB', 300, 256)
         (self.checkout / 'benchmarks/small-reads').write_text(
             f"#!/bin/sh\nprintf '%s' '{table.text('', as_json=True)}'\nexit 1\n")
         self.publish('--only', 'small-reads')
         new, old = self.pages(self.checkout)[0], self.pages(REPOSITORY)[0]
-        self.assertIn('| [Small reads](#small-reads) | 16 KiB files | MinIO | 0.25 | ≥ 1.2: missed | abc1234 |', new)
+        self.assertIn('| [Small reads](#small-reads) | 16 KiB files | MinIO | 0.25 |  | abc1234 |', new)
+        self.assertIn('| Peak memory of the daemon | 300 MiB |  |  | ≤ 256: missed |', new)
         for section in old.split('\n### ')[1:]:
             if not section.startswith('Small reads\n'):
                 self.assertIn(section, new)

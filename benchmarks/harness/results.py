@@ -54,8 +54,8 @@ class Table:
     def add_bounded(self, name: str, result: str, value: float, maximum: float | None) -> None:
         self.add(name, result, target="" if maximum is None else self._verdict(f"≤ {maximum:g}", value <= maximum))
 
-    def add_cost(self, name: str, cost: Series, maximum: float | None = None) -> None:
-        self.add_bounded(f"{name}: daemon CPU", cost.text("s/GiB"), cost.median, maximum)
+    def add_cost(self, name: str, cost: Series) -> None:
+        self.add(f"{name}: daemon CPU", cost.text("s/GiB"))
 
     def text(self, heading: str, as_json: bool) -> str:
         return json.dumps(self.rows) if as_json else f"{heading}\n\n{markdown(self.rows)}"

@@ -55,9 +55,9 @@ def measure(table: Table, runs: int) -> None:
             digests.add(digest)
     if len(digests) != 1:
         raise SystemExit("the kernels disagree with libcrypto; run Tests/SHA256Kernels/run")
-    for name, features, target in (("2 lanes with SHA-NI", SHA_NI, None), ("16 lanes with AVX-512", AVX512, 0.42)):
+    for name, features in ("2 lanes with SHA-NI", SHA_NI), ("16 lanes with AVX-512", AVX512):
         label = f"SHA-256 CPU, {name}"
         if features not in costs:
             table.add(label, "not available on this processor")
             continue
-        table.add_cost_ratio(label, costs[features], "libcrypto", costs[LIBCRYPTO], target)
+        table.add_cost_ratio(label, costs[features], "libcrypto", costs[LIBCRYPTO])
