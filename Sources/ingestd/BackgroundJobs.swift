@@ -28,7 +28,7 @@ struct BackgroundJobs {
         all = [
             scrubber, repairer, compactor,
             LayerMerger(peer.commits, reader: reader, interval: timers.housekeeping),
-            LostShardRemover(peer.commits, reader: reader, interval: timers.repair),
+            LostShardRemover(peer.commits, reader: reader, budget: budget, interval: timers.repair),
             Housekeeper(
                 peer: peer.id, driver: peer.driver, clock: peer.clock, versions: peer.versions,
                 recorder: peer.reconciler.recorder, revokedTokens: peer.revokedTokens,

@@ -32,9 +32,15 @@ class DamagedDataset:
         self._saved = None
 
     def lose_shards(self, disks):
-        """The first one, and the last one, which has the top directories. The daemons must be stopped."""
+        """The first one, and the last one, which has the top directories. The daemons must be stopped.
+
+        A third one keeps all data fragments but the last, and so the files that are in them.
+        """
         for shard in self._shards[0], self._shards[-1]:
             delete_files(disks, {shard['cid'], *re.findall(r'bafy\w+', json.dumps(shard['peers']))})
+        partial = self._shards[2]
+        kept = int(partial['erasure'].partition('+')[0]) - 1
+        delete_files(disks, {holder['file'] for holder in partial['peers'] if holder['fragment'] >= kept})
 
     def note_what_can_be_saved(self, client):
         eventually(lambda: client.run('status', self.name, status=(DONE, PARTIAL))[1], 'the loss is not reported')

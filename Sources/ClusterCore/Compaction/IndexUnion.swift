@@ -14,17 +14,27 @@ final class IndexUnion: @unchecked Sendable {
     private let recorder: IndexRecorder
     private let listed: SpillTable
 
-    private init(storage: LocalStorage) {
+    init(storage: LocalStorage) {
         recorder = IndexRecorder(storage: storage)
         listed = SpillTable(
             scratch: storage.scratch, memoryEntryLimit: 1 << 16, seed: .random(in: 0...UInt64.max))
     }
 
+    /// Lists a new copy of a block, in the place of those that the sources have.
+    func add(_ cid: CID, inNewShardAt extent: BlockExtent, bytes: UnsafeRawBufferPointer?) throws {
+        guard try isNew(cid.multihashKey32, cid.codec) else { return }
+        let isNode = bytes.map { Skeleton.includes(cid, head: $0, byteCount: $0.count) } ?? false
+        recorder.add(
+            key: cid.multihashKey32, codec: cid.codec, in: .new(extent.shard), at: extent,
+            node: isNode ? bytes : nil)
+    }
+
     /// An entry in an unreadable shard counts only if no other copy turns up.
-    static func index(of rewrite: LayerRewrite, in peer: CommitEnvironment, reader: BlockReader)
-        async throws -> IndexReader
-    {
-        let (union, kept) = (IndexUnion(storage: peer.storage), Set(rewrite.shards))
+    func index(
+        of rewrite: LayerRewrite, newShards: [CID], in peer: CommitEnvironment,
+        reader: BlockReader
+    ) async throws -> IndexReader {
+        let kept = Set(rewrite.shards)
         let (readable, lost) = (
             kept.subtracting(rewrite.unreadable), kept.intersection(rewrite.unreadable)
         )
@@ -34,22 +44,25 @@ final class IndexUnion: @unchecked Sendable {
                     throw CompactionError.outdated
                 }
                 let index = try await reader.indexes.load(root: root, layout: layer)
-                try await peer.storage.workers.run { try union.add(index, in: shards) }
+                try await peer.storage.workers.run { try self.add(index, in: shards) }
             }
         }
-        return try await union.recorder.finish(root: rewrite.root, newShards: [])
+        return try await recorder.finish(root: rewrite.root, newShards: newShards)
     }
 
     private func add(_ index: IndexReader, in shards: Set<CID>) throws {
         let table = try index.shards().map { shards.contains($0) ? $0 : nil }
         try index.forEachEntry { entry in
-            // The same bytes can be a leaf under one codec and a node under another.
-            let key = SpillKey(
-                entry.key.word0, entry.key.word1, entry.key.word2,
-                entry.key.word3 ^ entry.codec.rawValue)
-            guard let shard = table[entry.extent.shard], try listed.insertIfAbsent(key, 0) == nil
-            else { return }
+            guard let shard = table[entry.extent.shard], try isNew(entry.key, entry.codec) else {
+                return
+            }
             try recorder.add(entry, of: index, in: shard, at: entry.extent)
         }
+    }
+
+    /// The same bytes can be a leaf under one codec and a node under another.
+    private func isNew(_ key: Key32, _ codec: Codec) throws -> Bool {
+        let key = SpillKey(key.word0, key.word1, key.word2, key.word3 ^ codec.rawValue)
+        return try listed.insertIfAbsent(key, 0) == nil
     }
 }

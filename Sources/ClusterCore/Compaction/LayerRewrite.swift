@@ -41,6 +41,21 @@ package struct LayerRewrite: Equatable, Sendable {
         holders = stacks
     }
 
+    /// A layer with all shards of another, and with new ones that have copies of its blocks.
+    init?(
+        extending layer: UploadID, with written: [CID], of stacks: [UploadID], by peer: PeerID,
+        in state: PinsetState
+    ) {
+        guard let root = state.layer(layer)?.root, let stack = stacks.first.flatMap(state.holder)
+        else { return nil }
+        let old = state.shardCIDs(ofUpload: layer)
+        self.root = root
+        options = UploadOptions(replacing: [layer], policy: stack.policy, coordinator: peer)
+        shards = old + Set(written).subtracting(old).sorted()
+        unreadable = state.unreadableShards(ofLayer: layer)
+        holders = stacks
+    }
+
     /// The commands that list the shards in the open upload. Unlike an add, it does not wait for
     /// their repair, because the same stacks use them before and after.
     package func listing(in upload: UploadID) -> [Command] {

@@ -5,18 +5,25 @@ import Pinset
 import ShardPlanner
 import ShardReading
 
-/// Performs the steps of a `LostShardMachine`. It copies no block, so the repair rate does not
-/// apply.
+/// Salvages the readable blocks of lost shards, and performs the steps of a `LostShardMachine`.
 package final class LostShardRemover: BackgroundWorker {
+    /// A salvage walks whole versions, so one that has failed is not repeated at once.
+    private static let salvageDelayPassCount = 60
+
     package let monitor = WorkerMonitor(name: "layer-repair")
     private let peer: CommitEnvironment
     private let reader: BlockReader
     private let machine: MachineCell<LostShardMachine>
+    private let budget: RepairBudget
     private let interval: Duration
 
     /// - Parameter interval: The time between passes.
-    package init(_ environment: CommitEnvironment, reader: BlockReader, interval: Duration) {
+    package init(
+        _ environment: CommitEnvironment, reader: BlockReader, budget: RepairBudget,
+        interval: Duration
+    ) {
         self.reader = reader
+        self.budget = budget
         self.interval = interval
         peer = environment
         machine = MachineCell(LostShardMachine(coordinator: environment.id))
@@ -25,6 +32,7 @@ package final class LostShardRemover: BackgroundWorker {
     package func run() async throws {
         // Kept between passes, so that a version that is added meanwhile costs only its changes.
         var walk: CompletenessWalk?
+        var delays: [FragmentSalvage.Target: Int] = [:]
         while true {
             try await Task.sleep(for: interval)
             guard peer.driver.isLogReachable else { continue }
@@ -40,8 +48,32 @@ package final class LostShardRemover: BackgroundWorker {
                 }
             }
             monitor.setBacklog(machine.read(\.backlog))
-            if !machine.read(\.hasUnreadableShards) { walk = nil }
+            if machine.read(\.hasUnreadableShards) {
+                delays = try await salvage(delayedBy: delays)
+            } else {
+                (walk, delays) = (nil, [:])
+            }
         }
+    }
+
+    /// - Returns: For each target, the number of passes until its next salvage.
+    private func salvage(delayedBy delays: [FragmentSalvage.Target: Int]) async throws
+        -> [FragmentSalvage.Target: Int]
+    {
+        var next: [FragmentSalvage.Target: Int] = [:]
+        for target in try await peer.driver.read(FragmentSalvage.targets) {
+            var delay = delays[target, default: 0] - 1
+            if delay < 0 {
+                delay = Self.salvageDelayPassCount
+                try await monitor.attempt("cannot salvage lost shards", log: peer.log) {
+                    monitor.setProgress("salvaging \(target.shards.count) shards")
+                    let salvage = FragmentSalvage(target, in: peer, reader: reader, budget: budget)
+                    delay = try await salvage.run() ? .max : 1
+                }
+            }
+            next[target] = delay
+        }
+        return next
     }
 
     /// - Returns: Whether every walk reached a verdict.

@@ -1,3 +1,4 @@
+import Multiformats
 import PeerRuntime
 import Pinset
 import ShardPlanner
@@ -46,6 +47,21 @@ package final class RewriteDriver {
         return writer
     }
 
+    /// Opens the upload of a new layer, and gives it its shards and its index.
+    ///
+    /// - Parameter newShards: Those that `union` has numbered.
+    func stage(
+        _ rewrite: LayerRewrite, with union: IndexUnion, newShards: [CID] = [], reader: BlockReader
+    ) async throws -> UploadID {
+        let id = try await open(rewrite.options).plan.upload
+        guard !rewrite.shards.isEmpty else { return id }
+        let index = try await union.index(
+            of: rewrite, newShards: newShards, in: peer, reader: reader)
+        for command in rewrite.listing(in: id) { try await peer.driver.perform(command) }
+        try await IndexPublisher(peer).publish(index, for: id)
+        return id
+    }
+
     /// After a refusal the uploads are still open.
     package func complete(_ uploads: [UploadID], with command: Command) async throws {
         try await peer.driver.settle(command)
@@ -73,12 +89,9 @@ package final class RewriteDriver {
         try await run(in: peer) { driver in
             var ids: [UploadID] = []
             for rewrite in rewrites {
-                let id = try await driver.open(rewrite.options).plan.upload
-                ids.append(id)
-                guard !rewrite.shards.isEmpty else { continue }
-                let index = try await IndexUnion.index(of: rewrite, in: peer, reader: reader)
-                for command in rewrite.listing(in: id) { try await peer.driver.perform(command) }
-                try await IndexPublisher(peer).publish(index, for: id)
+                ids.append(
+                    try await driver.stage(
+                        rewrite, with: IndexUnion(storage: peer.storage), reader: reader))
             }
             guard try await confirm() else { throw CompactionError.outdated }
             try await driver.complete(ids, with: LayerRewrite.switching(rewrites, uploads: ids))

@@ -50,10 +50,7 @@ package struct Outage: Sendable {
             guard let sources = shards[block.location.shard],
                 !(block.entry.hasNode && skeletons.contains(block.layer))
             else { return false }
-            // A coded shard with too few fragments still yields the blocks in its data fragments.
-            let route = sources.route(
-                under: .init(unreachable: outage.offline, excluded: sources.corruptFiles))
-            return route?.parts(of: block.location.range) == nil
+            return !outage.yields(block.location, from: sources)
         }
     }
 
@@ -84,6 +81,18 @@ package struct Outage: Sendable {
                     in: state)
             }
         }
+    }
+
+    /// A test for the blocks that the unreadable shards of a layout still yield.
+    package func remnants(in layout: UploadID) async throws -> (LocatedBlock) -> Bool {
+        let shards = try await unreadableShards(of: [layout])
+        return { block in shards[block.shard].map { yields(block, from: $0) } ?? false }
+    }
+
+    /// A coded shard with too few fragments still yields the blocks in its data fragments.
+    private func yields(_ block: LocatedBlock, from sources: ShardSources) -> Bool {
+        sources.route(under: .init(unreachable: offline, excluded: sources.corruptFiles))?
+            .parts(of: block.range) != nil
     }
 
     func losses(in layouts: [UploadID], opening open: () async throws -> IndexHandle) async throws

@@ -1,4 +1,5 @@
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
 import ShardReading
@@ -103,6 +104,8 @@ import Testing
     }
 
     private static func remover(on host: StandalonePeer) -> LostShardRemover {
-        LostShardRemover(host.peer.commits, reader: host.reader, interval: .milliseconds(5))
+        LostShardRemover(
+            host.peer.commits, reader: host.reader, budget: RepairBudget(bytesPerSecond: nil),
+            interval: .milliseconds(5))
     }
 }
