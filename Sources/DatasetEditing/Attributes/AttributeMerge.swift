@@ -13,12 +13,16 @@ package enum AttributeMerge {
 
     /// The keys that ingestd keeps for itself. S3 does not show them.
     package static let privateKeys: Set = [
-        PathRecord.stampKey, PathRecord.clearedKey, sourceKey, mirrorKey,
+        PathRecord.stampKey, PathRecord.clearedKey, sourceKey, mirrorKey, historyKey,
     ]
     /// A digest of each header and tag that the source of an import had.
     private static let sourceKey = "s"
     /// A digest of the attributes that a mirror has brought.
     private static let mirrorKey = "o"
+    /// The IDs of the latest amendments, newest first. Each is a random part, so that two clusters
+    /// never make the same one, followed by a digest of the amendment's result.
+    private static let historyKey = "a"
+    private static let historyLimit = 8
     /// The ETag, the checksum, the parts and the multipart upload, which all describe the bytes.
     private static let contentKeys: Set = ["e", "c", "p", "u"]
     private static let tagPrefix = PathRecord.tagsKey + ":"
@@ -52,6 +56,7 @@ package enum AttributeMerge {
         result.merge(attributes(of: merged)) { $1 }
         result[PathRecord.stampKey] = fetched[PathRecord.stampKey]
         result[sourceKey] = fetched[sourceKey]
+        result[historyKey] = local[historyKey]
         return result
     }
 
@@ -89,13 +94,30 @@ package enum AttributeMerge {
 
     // MARK: Mirrors
 
+    /// Records an amendment in the object's history, which tells a return to earlier attributes from
+    /// their outdated copy.
+    package static func amending(_ old: Attributes, to new: Attributes) -> Attributes {
+        var result = new
+        guard shown(new) != shown(old) else {
+            result[historyKey] = old[historyKey]
+            return result
+        }
+        let random = String(UInt32.random(in: 0...UInt32.max), radix: 16)
+        let ids = [random + check(of: new)] + history(of: old)
+        result[historyKey] = ids.prefix(historyLimit).joined(separator: " ")
+        if isCopy(result) { result[mirrorKey] = nil }
+        return result
+    }
+
     /// Merges another cluster's amendment of an object with the one here.
     package static func mirroring(_ theirs: Attributes, over ours: Attributes, base: Attributes)
         -> Outcome
     {
         let outcome = decide(theirs, over: ours, base: base)
         guard case .take = outcome else { return outcome }
-        if shown(theirs) == shown(base) { return .take(base) }
+        if shown(theirs) == shown(base), history(of: theirs) == history(of: base) {
+            return .take(base)
+        }
         return .take(theirs.isEmpty ? [:] : theirs.merging([mirrorKey: digest(of: theirs)]) { $1 })
     }
 
@@ -105,13 +127,16 @@ package enum AttributeMerge {
     )
         -> Outcome
     {
-        guard shown(amended) != shown(base), !isCopy(amended) else { return .keep }
+        guard shown(amended) != shown(base) || follows(amended, successor), !isCopy(amended)
+        else { return .keep }
         return decide(amended, over: successor, base: base)
     }
 
     private static func decide(_ theirs: Attributes, over ours: Attributes, base: Attributes)
         -> Outcome
     {
+        if follows(ours, theirs) { return .keep }
+        if follows(theirs, ours) { return .take(theirs) }
         if shown(theirs) == shown(ours) { return .keep }
         if shown(ours) == shown(base) || isCopy(ours) || theirs[mirrorKey] == digest(of: ours) {
             return .take(theirs)
@@ -119,6 +144,21 @@ package enum AttributeMerge {
         let isOld =
             shown(theirs) == shown(base) || isCopy(theirs) || ours[mirrorKey] == digest(of: theirs)
         return isOld ? .keep : .conflict
+    }
+
+    /// Whether amendments have led from the earlier attributes to the later ones.
+    private static func follows(_ later: Attributes, _ earlier: Attributes) -> Bool {
+        history(of: earlier).first.map(history(of: later).dropFirst().contains) ?? false
+    }
+
+    /// Empty if a write that is no amendment has changed the attributes since.
+    private static func history(of attributes: Attributes) -> [String] {
+        let ids = attributes[historyKey]?.split(separator: " ").map(String.init) ?? []
+        return ids.first?.hasSuffix(check(of: attributes)) == true ? ids : []
+    }
+
+    private static func check(of attributes: Attributes) -> String {
+        String(digest(of: attributes).suffix(8))
     }
 
     private static func isCopy(_ attributes: Attributes) -> Bool {

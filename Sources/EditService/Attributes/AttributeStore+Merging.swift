@@ -61,6 +61,34 @@ extension AttributeStore {
         }
     }
 
+    static func recordingAmendments(_ rows: any ChangeSource, over tree: AttributeTree)
+        -> any ChangeSource
+    {
+        MappedChanges(rows) { row in
+            guard let file = row.file, !row.attributes.isEmpty else { return row }
+            var recorded = row
+            recorded.attributes = AttributeMerge.amending(
+                try await tree.record(at: row.path, file: file.cid).attributes, to: row.attributes)
+            return recorded
+        }
+    }
+
+    /// The rows that record a rollback as an amendment of each file whose attributes it changes.
+    func reversions(of newest: Claim, to base: Base) async throws -> any ChangeSource {
+        let current = newest.currentAttributes
+        let isLost = try await peer.driver.read { state in
+            current.map { !state.lostShards(ofLayout: $0.id).isEmpty } ?? false
+        }
+        guard !isLost else { return ChangeBatch().source }
+        return MappedChanges(try await difference(of: current, from: base.attributes)) { row in
+            guard let file = row.file else { return nil }
+            let earlier = try await base.tree.record(at: row.path, file: file.cid)
+            let attributes = AttributeMerge.amending(row.attributes, to: earlier.attributes)
+            guard attributes != earlier.attributes else { return nil }
+            return PathChange(row.path, .put(file), time: earlier.time, attributes: attributes)
+        }
+    }
+
     private struct Proposal {
         let path: EditPath
         /// Names the file, if the dataset has no row for it.

@@ -137,9 +137,9 @@ extension AttributeStore {
             attributes?.id != newest.currentAttributes?.id
         else { return }
         try await checkNotLost(attributes, of: version)
+        let base = Base(attributes: attributes, tree: try await tree(attributes, of: version))
         let prepared = try await apply(
-            ChangeBatch().source,
-            to: Base(attributes: attributes, tree: tree(attributes, of: version)),
+            try await reversions(of: newest, to: base), to: base,
             at: LogTime.wallClock().milliseconds, in: destination(of: newest))
         try await prepared.ending {
             try await keepTimes(of: newest, returningTo: version)
@@ -226,7 +226,11 @@ extension AttributeStore {
             sources.append(Self.rows(committing: resolved, of: request?.draft, at: time))
         }
         let merged = ChangeMerge(sources)
-        let rows = try await (inherited?.completing(merged) ?? merged).nonEmpty()
+        var completed = inherited?.completing(merged) ?? merged
+        if version.isAmendment, let tree = base?.tree {
+            completed = Self.recordingAmendments(completed, over: tree)
+        }
+        let rows = try await completed.nonEmpty()
         if rows == nil, version.isAmendment { return nil }
         var prepared = try await apply(
             rows ?? ChangeBatch().source, to: base, at: time, in: version.destination)

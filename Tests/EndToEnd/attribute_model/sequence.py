@@ -18,7 +18,7 @@ ANCHOR = 'd/anchor'
 WEIGHTS = {
     'put_object': 4, 'delete_object': 1, 'tag': 4, 'relabel': 2, 'copy_object': 1, 'commit': 6, 'discard': 1,
     'put': 2, 'touch': 2, 'move': 2, 'copy': 2, 'remove': 1, 'withdraw': 2, 'roll_back': 2,
-    'import_source': 3, 'mirror': 2, 'tag_the_mirror': 2,
+    'import_source': 3, 'mirror': 2, 'tag_the_mirror': 2, 'mirror_a_reversion': 2,
 }  # fmt: skip
 
 
@@ -41,6 +41,8 @@ class Sequence:
         # The mirror's versions as they were first read, and the tags that were set there.
         self._mirrored, self._mirror_tags = {}, {}
         self._mirrored_identities, self._mirrored_number = {}, 0
+        # Whether the mirror can have something that the origin lacks.
+        self._has_diverged = False
         # Few kinds of operations in one sequence meet more often.
         self._kinds = ['commit', *self._random.sample(sorted(WEIGHTS), self._random.randint(4, 9))]
 
@@ -171,9 +173,12 @@ class Sequence:
             return False
         call(self._origin.api, 'DELETE', f'/catalog/{self._name}/versions/latest')
         del self._model.versions[max(self._model.versions)]
+        self._has_diverged = True
 
     def roll_back(self):
-        number = self._number()
+        self._roll_back_to(self._number())
+
+    def _roll_back_to(self, number):
         self._origin.client.run('pin', 'add', '--name', self._name, f'{self._name}@{number}')
         self._model.edit(self._model.versions[number])
 
@@ -217,8 +222,27 @@ class Sequence:
         if not self._mirrored or not (key := self._existing(self._mirrored_identities)):
             return False
         self._mirror_tags[key] = self._mirrored_identities[key], {'own': self._value()}
+        self._has_diverged = True
         self._copy.s3.put_tags(f'{self._name}/{key}', self._mirror_tags[key][1])
         call(self._copy.api, 'POST', '/drafts/commit', name=self._name)
+
+    def mirror_a_reversion(self):
+        """The mirror's copy of an amendment does not return to an origin that has undone it."""
+        if self._has_diverged or self._model.drafts[LIVE] or not (key := self._existing(self._model.current)):
+            return False
+        before = self._model.current[key]
+        self._commit_tags(key, before.but(fields=before.fields | {'x': self._value()}))
+        self.mirror()
+        if self._note(self._random.random() < 0.5):
+            self._commit_tags(key, before)
+        else:
+            self._roll_back_to(max(self._model.versions))
+        self._origin.client.run('mirror', self._name, '--from', self._copy.api.url, '--to', self._origin.api.url)
+
+    def _commit_tags(self, key, file):
+        self._origin.s3.put_tags(f'{self._name}/{key}', file.tags)
+        self._model.amend(LIVE, key, file.fields)
+        self._commit(LIVE, False)
 
     def _has_changed_in_between(self, key, identity):
         later = (tree for number, tree in self._model.versions.items() if number > self._mirrored_number)
