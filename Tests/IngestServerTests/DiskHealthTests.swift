@@ -118,6 +118,7 @@ struct DiskHealthTests {
         #expect(
             command { $0.drained = [$0.attachedDisks[4].peer] } == "ingest-cli disks rm p1:/mnt/d1")
         let id = healthy.attachedDisks[4].peer
+        #expect(command { $0.irreplaceable = [id] } == nil)
         #expect(
             command { $0.attachedDisks[4].name = "p1:/a; b" }
                 == "ingest-cli disks drain \(id) --wait 48h")

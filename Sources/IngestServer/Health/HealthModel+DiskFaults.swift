@@ -105,6 +105,9 @@ extension HealthModel {
             isReplaced
             ? "another disk has taken its path; "
             : "\(fix), and the peer uses it again automatically. If it is permanently lost, "
+        guard !observed.irreplaceable.contains(disk.peer) else {
+            return (start + Self.lossRemedy, nil)
+        }
         guard observed.canDrainOffline else {
             return (
                 start + "the other disks cannot hold its files, so add a disk on that server with",

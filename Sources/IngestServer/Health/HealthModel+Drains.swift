@@ -4,8 +4,14 @@ import Pinset
 import ShardPlanner
 
 extension HealthModel {
+    /// For a holder whose files no drain can rebuild.
+    static let lossRemedy =
+        "follow \"Recover a dataset with lost shards\" in the manual, because the online disks "
+        + "cannot rebuild its files"
+
     /// One issue for each peer and cause, however many of the peer's disks are affected.
     var drainIssues: [HealthIssue] {
+        if case let impossible = lossIssues, !impossible.isEmpty { return impossible }
         let byPeer = Dictionary(grouping: observed.drainStalls) {
             record($0.peer)?.owner ?? $0.peer
         }
@@ -16,6 +22,22 @@ extension HealthModel {
             }
         }
         return stalled.isEmpty ? shortfallIssues : stalled
+    }
+
+    /// Drains of offline holders that have files of unreadable shards.
+    private var lossIssues: [HealthIssue] {
+        let needed = observed.holders.filter {
+            $0.isDraining && $0.copyCount > 0 && observed.irreplaceable.contains($0.peer)
+        }
+        return byPeer(needed).map { peer, holders in
+            HealthIssue(
+                code: .drainStalled,
+                message:
+                    "the drain of \(isDraining(peer) ? label(peer) : subject(holders, of: peer)) cannot finish: "
+                    + "some of its shards are unreadable",
+                remedy: "bring back the peers and disks that are offline, or \(Self.lossRemedy)",
+                peers: [peer], holders: holders)
+        }
     }
 
     /// Drains that still move, but will stall.

@@ -56,20 +56,24 @@ extension HealthModel {
             return ("it is drained; start it, or remove it with", "ingest-cli peers rm \(name)")
         }
         let hasDisks = own.contains { !$0.isMember }
-        if observed.canDrainOffline, !own.isEmpty, own.allSatisfy(\.isDraining) {
+        let isNeeded = observed.irreplaceable.contains(member.peer)
+        let canDrain = observed.canDrainOffline && !isNeeded
+        if canDrain, !own.isEmpty, own.allSatisfy(\.isDraining) {
             return ("it is draining; wait for that with", "ingest-cli status --wait 48h")
         }
         let drain = "ingest-cli peers drain \(name)"
-        let replacement = "join a replacement first, because the others cannot hold its data"
+        let alternative =
+            isNeeded
+            ? Self.lossRemedy : "join a replacement first, because the others cannot hold its data"
         guard hasDisks else {
-            return observed.canDrainOffline
+            return canDrain
                 ? ("start it; if it is permanently lost, run", drain)
-                : ("start it; if it is permanently lost, \(replacement)", nil)
+                : ("start it; if it is permanently lost, \(alternative)", nil)
         }
         let address = record(observed.observer)?.addresses.first ?? "HOST:9096"
         return (
             "start it. If its disks are permanently lost, "
-                + (observed.canDrainOffline ? "run `\(drain)`" : replacement)
+                + (canDrain ? "run `\(drain)`" : alternative)
                 + ". If only its data directory is lost, restore its backup, or repeat its init "
                 + "command on that server as",
             "ingestd init … --adopt --join \(address)"

@@ -54,6 +54,8 @@ struct HealthObservations: Sendable {
     var drainShortfallByteCount = 0
     /// Whether the other holders have the space for the files of all offline ones.
     var canDrainOffline = true
+    /// The offline members and disks with files that the online ones cannot rebuild.
+    var irreplaceable: Set<PeerID> = []
     /// The offline members and disks that are draining and can be removed.
     var drained: Set<PeerID> = []
     var clusterVersion = ClusterVersion.newest
@@ -112,6 +114,9 @@ extension HealthObservations {
         unreadableCompressedData = CompressedData(in: state)
         guard !unreadable.isEmpty else { return }
         canDrainOffline = state.canDrain(unreadable)
+        irreplaceable = unreadable.filter {
+            !state.roots(unreadableWithout: $0, offline: unreadable).isEmpty
+        }
         drained = unreadable.filter { id in
             state.peer(id).map { state.summary(of: $0).isDraining && state.isSpare(id) } == true
         }
