@@ -61,6 +61,9 @@ struct MirrorDestination {
         case .add: return try await add(wanted)
         case .keep(let copy): return try await update(copy, to: wanted)
         case .restore(let copy):
+            context.notify(
+                "the destination has removed \(copy.name)@\(copy.number), which the source still "
+                    + "has, so it \(isDryRun ? "would be" : "is") restored")
             guard !isDryRun else { return .updated }
             _ = try await retrying {
                 try await client.restoreVersion("\(copy.number)", of: address(of: copy))

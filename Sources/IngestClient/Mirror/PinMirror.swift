@@ -48,6 +48,7 @@ package struct PinMirror {
             owner: owner)
         if origin.hasCatalog { try await mentionDrafts(among: references) }
         let selections = try await retrying { try await origin.select(references) }
+        try await mentionDestinationDrafts(of: Set(selections.keys))
         for (name, selection) in selections.sorted(by: { $0.key < $1.key }) {
             let history = try await retrying { try await origin.history(named: name, selection) }
             let pins = history.live
@@ -77,6 +78,17 @@ package struct PinMirror {
             context.notify(
                 "\(draft.dataset) has uncommitted changes in draft \(draft.name), which are not "
                     + "mirrored; run `ingest-cli commit` at the source to include them")
+        }
+    }
+
+    private func mentionDestinationDrafts(of datasets: Set<String>) async throws {
+        let client = context.client
+        guard try await retrying({ try await client.hasCatalog() }) else { return }
+        for draft in try await retrying({ try await client.drafts(of: nil, owner: nil) })
+        where datasets.contains(draft.dataset) {
+            context.notify(
+                "\(draft.dataset) has uncommitted changes in draft \(draft.name) at the "
+                    + "destination, which take precedence there over the mirrored files")
         }
     }
 
