@@ -182,7 +182,11 @@ package final class PeerClient: PeerNetwork {
             throw error
         } catch {
             if Task.isCancelled { throw CancellationError() }
-            throw PeerError.notJoined(address, cause: String(describing: error))
+            let cause = String(describing: error)
+            throw PeerError.notJoined(
+                address,
+                cause: cause.contains("CERTIFICATE_VERIFY_FAILED")
+                    ? "its certificate was not issued with this secret" : cause)
         }
     }
 

@@ -6,7 +6,7 @@ struct StatusCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status", abstract: "Show the health of the cluster or of one dataset.",
         discussion: """
-            A dataset is healthy, degraded (a shard lacks replicas or fragments) or \
+            A dataset is healthy, degraded (a shard lacks replicas or fragments, or is misplaced) or \
             unavailable (a shard cannot be read). Exits with 3 if the given dataset is unavailable.
 
             Examples:

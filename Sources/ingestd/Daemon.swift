@@ -191,6 +191,8 @@ struct Daemon: Sendable {
             places.continuation.yield(place())
         }
         services += try clientServers(after: ready.stream)
+        // The last service is the first to be stopped.
+        services.append(ShutdownNotice(patience: Self.shutdownPatience, log: log))
         var settings = ServiceGroupConfiguration(
             services: services.map {
                 .init(

@@ -1,4 +1,5 @@
 import ClusterCore
+import Logging
 import ServiceLifecycle
 
 /// The log, the state and the shard files. The group stops it after the server, so that uploads under
@@ -37,6 +38,19 @@ struct JobService: Service {
         try await cancelWhenGracefulShutdown {
             do { try await job() } catch is CancellationError {}
         }
+    }
+}
+
+/// Logs the start of a shutdown, which can take a while.
+struct ShutdownNotice: Service {
+    let patience: Duration
+    let log: Logger
+
+    func run() async throws {
+        do { try await gracefulShutdown() } catch is CancellationError { return }
+        log.notice(
+            "stopping when the requests in progress have ended",
+            metadata: ["limit": "\(patience.components.seconds)s"])
     }
 }
 

@@ -163,7 +163,7 @@ struct Problem: Error, Sendable {
         case .tooFewReceipts(let found, let required):
             self.init(
                 .unavailable,
-                "\(found) of \(required) replicas of a shard were stored, and no other peer is available; retry later",
+                "\(found) of \(required) replicas or fragments of a shard were stored, and no other peer or disk is available; retry later",
                 retryAfterSeconds: 5)
         case .shardNumber, .shardAlreadySealed:
             // An earlier command, which had no answer, is in the log after all. Whoever goes on sees what it did.

@@ -130,7 +130,8 @@ struct UploadRoutes: Sendable {
         else {
             throw Problem(
                 .uploadNotFound,
-                "upload '\(text.prefix(64))' does not exist, or its record has expired")
+                "upload '\(text.prefix(64))' does not exist, or its record has expired; "
+                    + "start it again")
         }
         var status = await addingOffset(to: known, of: record.id)
         status.dataset = try await driver.read { $0.addedVersion(of: record.id) }

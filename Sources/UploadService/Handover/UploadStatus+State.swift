@@ -42,7 +42,7 @@ extension UploadStatus {
             + "\(ByteCountText.text(Int(clamping: sealedBytes ?? 0))) until "
             + "\(WallTime(seconds: end.seconds)); to continue it, "
             + (isFenced ? "" : "start that peer or ")
-            + "rerun the same `ingest-cli add` or `put` through another peer; to release it, run "
-            + "`ingest-cli uploads abort \(id)`"
+            + "rerun the same `ingest-cli add` or `put` through another peer (other clients cannot "
+            + "change the peer); to release it, run `ingest-cli uploads abort \(id)`"
     }
 }

@@ -12,6 +12,9 @@ struct CommitCommand: AsyncParsableCommand {
             Without a draft, the exit code is 2. Use --if-pending for a periodic commit, and where \
             another writer may already have committed your changes.
 
+            If jobs have drafts of their own, always pass --draft, or the command may commit the \
+            unfinished draft of another job. The draft of the S3 bucket NAME is s3.
+
             Examples:
               ingest-cli commit photos -m 'Import 2026'
               ingest-cli commit -Q --draft import photos
