@@ -11,7 +11,7 @@ import time
 from catalog import mark
 from cli.checks_client import expect_same_tree
 from uploads.checks_resume import READ_AHEAD_BYTES, WINDOW_BYTES, Resumable, archive_of, expect_holds
-from client import CHANGED, INTERRUPTED, LOCAL, REFUSED, Client
+from client import CHANGED, DONE, INTERRUPTED, LOCAL, REFUSED, Client
 from cluster import Cluster
 from daemon import eventually, expect
 from forms import Entry, random_bytes
@@ -557,7 +557,7 @@ def a_service_that_reads_no_more_is_noticed(bench):
 
 
 @mark('full')
-def a_client_whose_coordinator_is_gone_is_told(bench):
+def a_client_outlives_its_coordinator(bench):
     source = make_source(bench, 'gone')
     with Cluster(bench, arguments=['--grace-period', '2s']) as cluster, CountingProxy(cluster.peers[0]) as proxy:
         client = Client(bench, cluster.peers[1].api)
@@ -566,11 +566,12 @@ def a_client_whose_coordinator_is_gone_is_told(bench):
         proxy.target = cluster.peers[1]
         cluster.peers[0].kill()
         proxy.cut()
-        _, error = command.end(REFUSED)
-        expect('the peer that took it is lost' in error, 'it is not told so: %s', error)
+        output, error = command.end(DONE)
+        expect('continuing upload' in error, 'it does not say that it continues: %s', error)
         eventually(lambda: not any(storage['reserved_bytes'] for storage in cluster.peers[1].storages().values()),
                    'the space of the upload stays reserved')
         root = client.add(source)
+        expect(output.strip() == root, 'the continued upload has the root %s instead of %s', output, root)
         cluster.start()
         cluster.expect_agreement()
         cluster.peers[1].unpin(root)
@@ -584,4 +585,4 @@ CHECKS = [
     an_interrupt_ends_an_add_that_waits_for_standard_input,
     a_source_that_changes_is_named, what_was_replaced_under_an_interrupted_upload_is_not_mixed_with_what_came_before,
     a_limit_to_the_rate_is_kept, uploads_at_once_share_the_rate_and_their_roots_keep_the_order,
-    what_got_through_counts_before_patience_ends, a_service_that_reads_no_more_is_noticed, a_client_whose_coordinator_is_gone_is_told]
+    what_got_through_counts_before_patience_ends, a_service_that_reads_no_more_is_noticed, a_client_outlives_its_coordinator]
