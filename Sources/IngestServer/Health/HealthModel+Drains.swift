@@ -35,7 +35,7 @@ extension HealthModel {
                 message:
                     "the drain of \(isDraining(peer) ? label(peer) : subject(holders, of: peer)) cannot finish: "
                     + "some of its shards are unreadable",
-                remedy: "bring back the peers and disks that are offline, or \(Self.lossRemedy)",
+                remedy: "start the offline peers and mount the offline disks, or \(Self.lossRemedy)",
                 peers: [peer], holders: holders)
         }
     }

@@ -73,6 +73,6 @@ extension HealthModel {
             : "add any disk that the recovery has not seen with `ingestd disks add`; otherwise "
         return unseen
             + "the data may be in files that the state does not list; follow \(Self.runbook) first"
-            + ", and if that has not brought it back, \"Recover a dataset with lost shards\""
+            + ", and if the data is still missing, \"Recover a dataset with lost shards\""
     }
 }
