@@ -276,6 +276,11 @@ struct UploadsRoute: Sendable {
         let (request, context) = (call.request, call.context)
         let (dialect, id) = (try UploadDialect(request), try Self.id(call.argument))
         try await checkControl(of: id, by: call.token)
+        // The sender knows the upload, so a peer that has taken its coordinator's address, or has
+        // not loaded its state yet, must not report it as missing.
+        if call.isForwarded, try await maker.record(of: id)?.options.coordinator != maker.peer.id {
+            throw UploadServiceError.coordinatorDown(id)
+        }
         if let there = try await elsewhere(id, request, context) { return there }
         if dialect == .tus, try await maker.isSingleRequest(id) {
             throw Problem(.uploadGone, "upload \(id) was terminated or is not resumable")
@@ -337,7 +342,8 @@ struct UploadsRoute: Sendable {
         guard let id = UploadID(text), try await maker.record(of: id)?.isWritable == true else {
             return nil
         }
-        return try? await elsewhere(id, request, context)
+        let answer = try? await elsewhere(id, request, context)
+        return answer?.status == .notFound ? nil : answer
     }
 
     /// The answer of the peer that takes an upload in; `nil` when that is this one.
