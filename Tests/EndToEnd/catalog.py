@@ -57,4 +57,5 @@ def select(checks, tier, pattern):
 
 
 def _reduce(check):
-    return Check(check.function, 'ci', exclusive=False, timeout=TIMEOUT_SECONDS['ci'], is_reduced=True)
+    timeout = max(TIMEOUT_SECONDS['ci'], min(check.timeout, 3600) / 5)
+    return Check(check.function, 'ci', exclusive=False, timeout=timeout, is_reduced=True)

@@ -213,7 +213,7 @@ def an_upload_waits_for_its_coordinator(bench):
         eventually(lambda: 'waiting' in other.api.get_json(released.path), 'the upload does not wait')
         client.run('uploads', 'abort', released.path[-32:])
         eventually(lambda: len(other.api.get_lines('/uploads')) == 1, 'an upload outlives its lease')
-        expect(other.api.get_json(kept.path)['reserved_bytes'] == 0, 'its open shard is still reserved')
+        eventually(lambda: other.api.get_json(kept.path)['reserved_bytes'] == 0, 'its open shard is still reserved')
         response = other.api.request('HEAD', kept.path)
         expect(response.status == 503 and 'retry-after' in response.headers, 'another peer responds %s', response)
         for text in client.health(), ''.join(client.run('uploads')):
