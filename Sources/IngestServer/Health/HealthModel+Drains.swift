@@ -35,7 +35,8 @@ extension HealthModel {
                 message:
                     "the drain of \(isDraining(peer) ? label(peer) : subject(holders, of: peer)) cannot finish: "
                     + "some of its shards are unreadable",
-                remedy: "start the offline peers and mount the offline disks, or \(Self.lossRemedy)",
+                remedy: "start the offline peers and mount the offline disks, or "
+                    + Self.lossRemedy,
                 peers: [peer], holders: holders)
         }
     }
