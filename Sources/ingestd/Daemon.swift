@@ -22,7 +22,7 @@ import Tracing
 /// Puts the parts together and runs them until the process is told to stop.
 struct Daemon: Sendable {
     /// How long requests under way may go on after the daemon is told to stop.
-    private static let shutdownPatience = Duration.seconds(60)
+    private static let shutdownTimeout = Duration.seconds(60)
 
     let configuration: DaemonConfiguration
     let log: Logger
@@ -192,7 +192,7 @@ struct Daemon: Sendable {
         }
         services += try clientServers(after: ready.stream)
         // The last service is the first to be stopped.
-        services.append(ShutdownNotice(patience: Self.shutdownPatience, log: log))
+        services.append(ShutdownNotice(timeout: Self.shutdownTimeout, log: log))
         var settings = ServiceGroupConfiguration(
             services: services.map {
                 .init(
@@ -201,7 +201,7 @@ struct Daemon: Sendable {
             },
             gracefulShutdownSignals: [.sigterm, .sigint], logger: log)
         // What waits for a log that does not come back is cut off in the end.
-        settings.maximumGracefulShutdownDuration = Self.shutdownPatience
+        settings.maximumGracefulShutdownDuration = Self.shutdownTimeout
         try await ServiceGroup(configuration: settings).run()
     }
 

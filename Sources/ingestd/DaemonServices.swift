@@ -43,14 +43,14 @@ struct JobService: Service {
 
 /// Logs the start of a shutdown, which can take a while.
 struct ShutdownNotice: Service {
-    let patience: Duration
+    let timeout: Duration
     let log: Logger
 
     func run() async throws {
         do { try await gracefulShutdown() } catch is CancellationError { return }
         log.notice(
             "stopping when the requests in progress have ended",
-            metadata: ["limit": "\(patience.components.seconds)s"])
+            metadata: ["timeout": "\(timeout.components.seconds)s"])
     }
 }
 
