@@ -5,7 +5,7 @@ import ShardPlanner
 
 /// How long placement and the commands of the pinset take, in memory and without saving.
 ///
-///     PinsetBenchmark                        against the aims: 1,000 peers, 100,000 shards
+///     PinsetBenchmark                        commands with 1,000 peers and 100,000 shards
 ///     PinsetBenchmark growth                 up to 10,000 peers and 1,000,000 shards
 ///     PinsetBenchmark growth PEERS SHARDS    one line of that table
 ///     PinsetBenchmark catalog                lookups among 100 and 100,000 versions
@@ -20,7 +20,7 @@ enum PinsetBenchmark {
         let arguments = CommandLine.arguments.dropFirst()
         let numbers = arguments.dropFirst().compactMap { Int($0) }
         switch (arguments.first, arguments.count) {
-        case (nil, _): try Aims().run()
+        case (nil, _): try CommandTimes().run()
         case ("catalog", 1): try CatalogLookups.run()
         case ("growth", 1): try Growth.run()
         case ("growth", 3) where numbers.count == 2 && numbers[0] >= 3 && numbers[1] >= 1:

@@ -2,18 +2,14 @@ import Multiformats
 import Pinset
 import ShardPlanner
 
-/// Figures of one size; most of them have an aim.
-struct Aims {
-    private static let decision = 1e-3
-    private static let shardCommand = 100e-6
-    private static let rootCommandPerShard = 2e-6
-
+/// The CPU time of placement, queries and state commands in a cluster of one fixed size.
+struct CommandTimes {
     private let peerCount = 1000
     private let shardCount = 100_000
 
     func run() throws {
-        printRow("Measurement", "Median", "Maximum", "Target", "Verdict")
-        printRow("---", "---", "---", "---", "---")
+        printRow("Measurement", "Median", "Maximum")
+        printRow("---", "---", "---")
         var cluster = Cluster(
             try PinsetState(rows: LargeState(peerCount: peerCount, shardCount: shardCount)),
             number: 0)
@@ -21,13 +17,13 @@ struct Aims {
         printQueries(cluster)
         var small = Cluster(peers: 0..<12)
         let few = try fillAndEmpty(&small, shardCount: 10_000, runs: 1)
-        line("reserve among 12 peers", few.filling.reserve, Self.shardCommand)
-        line("seal among 12 peers", few.filling.seal, Self.shardCommand)
-        line("confirm a drop among 12 peers", few.confirm, Self.shardCommand)
+        line("reserve among 12 peers", few.filling.reserve)
+        line("seal among 12 peers", few.filling.seal)
+        line("confirm a drop among 12 peers", few.confirm)
         let root = try fillAndEmpty(&cluster, shardCount: 10_000, runs: 3)
         line("reserve among \(peerCount) peers, the decision included", root.filling.reserve)
-        line("seal among \(peerCount) peers", root.filling.seal, Self.shardCommand)
-        line("confirm a drop among \(peerCount) peers", root.confirm, Self.shardCommand)
+        line("seal among \(peerCount) peers", root.filling.seal)
+        line("confirm a drop among \(peerCount) peers", root.confirm)
         printRoot(root, shardCount: 10_000)
         printRoot(try fillAndEmpty(&cluster, shardCount: 100_000, runs: 1), shardCount: 100_000)
     }
@@ -43,8 +39,8 @@ struct Aims {
             try apart.time { try cluster.decide(number) }
             try alike.time { try Cluster.decide(number, among: empty) }
         }
-        line("decision among \(peerCount) peers, \(shardCount) shards", apart, Self.decision)
-        line("decision among \(peerCount) identical peers", alike, Self.decision)
+        line("decision among \(peerCount) peers, \(shardCount) shards", apart)
+        line("decision among \(peerCount) identical peers", alike)
     }
 
     private func printQueries(_ cluster: Cluster) {
@@ -58,7 +54,7 @@ struct Aims {
         _ = digest.time { cluster.state.digest() }
         line("a page of 1000 pins", page)
         line("list a peer's replicas", holdings)
-        perShard("digest of the state", digest, shardCount, hasAim: false)
+        perShard("digest of the state", digest, shardCount)
     }
 
     // MARK: - Roots
@@ -90,31 +86,20 @@ struct Aims {
 
     private func printRoot(_ times: RootTimes, shardCount: Int) {
         perShard("commit a root of \(shardCount) shards", times.commit, shardCount)
-        perShard("encode the commit's rows", times.commitRows, shardCount, hasAim: false)
+        perShard("encode the commit's rows", times.commitRows, shardCount)
         perShard("unpin a root of \(shardCount) shards", times.unpin, shardCount)
-        perShard("encode the unpin's rows", times.unpinRows, shardCount, hasAim: false)
+        perShard("encode the unpin's rows", times.unpinRows, shardCount)
     }
 
     // MARK: - Lines
 
-    private func line(_ name: String, _ times: Samples, _ aim: Double? = nil) {
-        row(name, text(times.median), text(times.largest), times.median, aim)
+    private func line(_ name: String, _ times: Samples) {
+        printRow(name, text(times.median), text(times.largest))
     }
 
-    /// The pause is the command's whole time; the aim is for its share of one shard.
-    private func perShard(_ name: String, _ times: Samples, _ shardCount: Int, hasAim: Bool = true)
-    {
+    /// Prints the median for one shard, and the longest time of the whole command.
+    private func perShard(_ name: String, _ times: Samples, _ shardCount: Int) {
         let share = times.median / Double(shardCount)
-        row(
-            name, "\(text(share)) per shard", "\(text(times.largest)) total", share,
-            hasAim ? Self.rootCommandPerShard : nil)
-    }
-
-    private func row(
-        _ name: String, _ median: String, _ largest: String, _ figure: Double, _ aim: Double?
-    ) {
-        let verdict = aim.map { figure <= $0 ? "met" : "missed" } ?? "-"
-        let wanted = aim.map { "<= \(text($0))" } ?? "-"
-        printRow(name, median, largest, wanted, verdict)
+        printRow(name, "\(text(share)) per shard", "\(text(times.largest)) total")
     }
 }
