@@ -422,7 +422,7 @@ let package = Package(
         .testTarget(
             name: "PeerTransportTests",
             dependencies: [
-                "Multiformats", "PeerRuntime", "PeerTransport",
+                "Multiformats", "PeerRuntime", "PeerTransport", "PosixIO",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),

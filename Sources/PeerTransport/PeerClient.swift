@@ -327,7 +327,9 @@ package final class PeerClient: PeerNetwork {
             settings.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 4096
             settings.connectionPool.retryConnectionEstablishment = false
             settings.http1_1ConnectionDebugInitializer = { channel in
-                ConnectionSilence.notice(on: channel).flatMap {
+                ServerIdentityCheck.expect(peer, on: channel).flatMap {
+                    ConnectionSilence.notice(on: channel)
+                }.flatMap {
                     FlushCoalescer.add(to: channel)
                 }.flatMap {
                     EarlyRefusalHandler.add(to: channel)
