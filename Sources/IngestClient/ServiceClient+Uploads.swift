@@ -77,8 +77,7 @@ extension ServiceClient {
         if found.state == .committed, let root = found.root { return .complete(root: root) }
         if found.isStranded, response.status != .notFound { return .stranded(found) }
         if found.state == .aborted, let reason = found.error { throw ClientError.refused(reason) }
-        throw ClientError.connectionLost(
-            address: address, reason: "the upload offset request returned \(response.status)")
+        throw ClientError.uploadUnavailable(address: address, status: response.status.code)
     }
 
     /// Sends what an upload lacks, or the beginning of it.

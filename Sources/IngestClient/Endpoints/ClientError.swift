@@ -22,6 +22,8 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     case connectionLost(address: String, reason: String)
     /// The response to a change was lost, and the request is not safe to repeat on another peer.
     case outcomeUnknown(address: String, reason: String)
+    /// The upload exists, but the peer cannot report its offset, usually because the coordinator is down.
+    case uploadUnavailable(address: String, status: UInt)
     /// The service said no, and why.
     case refused(ErrorDocument)
     /// Whoever answered does not speak this API.
@@ -33,6 +35,8 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
         case .unreachable(let address, let reason): "cannot connect to \(address): \(reason)"
         case .connectionLost(let address, let reason), .outcomeUnknown(let address, let reason):
             "the connection to \(address) was lost: \(reason)"
+        case .uploadUnavailable(let address, let status):
+            "the upload is unavailable at \(address) (status \(status))"
         case .refused(let document): document.message
         case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
             .bodyTooLarge, .insecure, .badServerCertificate, .notUnderstood:
@@ -57,7 +61,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     /// Whether the same may work when it is tried again.
     package var isPassing: Bool {
         switch self {
-        case .unreachable, .connectionLost, .outcomeUnknown: true
+        case .unreachable, .connectionLost, .outcomeUnknown, .uploadUnavailable: true
         case .refused(let document):
             [
                 ErrorCode.unavailable, .shuttingDown, .tooManyUploads, .internalError, .bodyCut,
@@ -72,7 +76,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     /// Whether the service itself is away for now.
     package var isOfService: Bool {
         switch self {
-        case .unreachable, .connectionLost, .outcomeUnknown: true
+        case .unreachable, .connectionLost, .outcomeUnknown, .uploadUnavailable: true
         case .refused(let document):
             [ErrorCode.shuttingDown, .tooManyRequests].contains {
                 $0.type == document.type
@@ -123,6 +127,8 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
             "the connection to \(address) was lost: \(reason); try again"
         case .badServerCertificate(let address, let reason, let remedy):
             "TLS connection to \(address) failed: the server certificate \(reason); \(remedy)"
+        case .uploadUnavailable:
+            "\(cause); its coordinator may be down, so check ingest-cli health and try again"
         case .outcomeUnknown:
             "\(cause); the outcome is unknown, so check whether the change was made before you "
                 + "repeat it"

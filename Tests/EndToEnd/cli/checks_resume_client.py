@@ -568,6 +568,8 @@ def a_client_outlives_its_coordinator(bench):
         proxy.cut()
         output, error = command.end(DONE)
         expect('continuing upload' in error, 'it does not say that it continues: %s', error)
+        expect(not any('was lost' in line and 'Service Unavailable' in line for line in error.splitlines()),
+               'a response is reported as a lost connection: %s', error)
         eventually(lambda: not any(storage['reserved_bytes'] for storage in cluster.peers[1].storages().values()),
                    'the space of the upload stays reserved')
         root = client.add(source)
