@@ -116,10 +116,12 @@ struct RecoveryReport {
             !draft.isInternal
                 && present[draft.createdAt]?.contains { $0.id.name == draft.id.name } != true
         }
+        let labels = Set(state.allDrafts.map { Self.label($0, in: state) })
         return recovered
-            + absent.map {
-                "absent draft\(Self.label($0, in: previous)): it is in \(previousName), but has been "
+            + absent.map { Self.label($0, in: previous) }.map { label in
+                "absent draft\(label): it is in \(previousName), but has been "
                     + "committed or discarded since, or its root records are gone"
+                    + (labels.contains(label) ? "; another draft with its name was recovered" : "")
             }
     }
 

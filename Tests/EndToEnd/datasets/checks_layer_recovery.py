@@ -71,6 +71,21 @@ def a_rebuild_recovers_layered_versions_and_uncommitted_writes(bench):
 
 
 @mark('ci')
+def a_restore_distinguishes_two_drafts_with_one_name(bench):
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        tree = EditedTree(bench, client)
+        tree.put('committed', '--draft', 'job')
+        run(daemon, 'backup', backup := bench.directory / 'backup')
+        client.run('commit', 'data')
+        tree.put('pending', '--draft', 'job')
+        daemon.stop()
+        forget_state(daemon)
+        expect_report(run(daemon, 'restore', backup), 'recovered draft "job" of "data": 1 change',
+                      'absent draft "job" of "data"', 'another draft with its name was recovered')
+
+
+@mark('ci')
 def drains_and_conversions_cover_layers_and_drafts(bench):
     with Cluster(bench, peers=4, environment=SETTINGS) as cluster:
         client, leaving = Client(bench, cluster.peers[0].api), cluster.peers[3]
@@ -113,5 +128,6 @@ def a_mirror_of_layered_versions_transfers_the_change_and_mentions_drafts(bench)
 
 CHECKS = [
     a_rebuild_recovers_layered_versions_and_uncommitted_writes, drains_and_conversions_cover_layers_and_drafts,
+    a_restore_distinguishes_two_drafts_with_one_name,
     a_mirror_of_layered_versions_transfers_the_change_and_mentions_drafts,
 ]
