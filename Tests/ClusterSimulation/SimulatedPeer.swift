@@ -62,6 +62,8 @@ final class SimulatedPeer {
     var absences = AbsenceTracker(gracePeriod: SimulatedDaemon.gracePeriod)
     private var isSayingUp = false
     private var missing: Set<PeerID> = []
+    /// Until this time, the peer is not notified of new log entries.
+    var watchStalledUntil = 0
 
     struct Pending {
         let command: Command

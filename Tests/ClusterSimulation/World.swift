@@ -266,7 +266,8 @@ final class World {
             provokeRot(after: command)
         }
         for peer in peers where peer.isRunning {
-            after(random(1...(isFaulty ? 300 / scenario.calm : 10)), "watch") {
+            let delay = random(1...(isFaulty ? 300 / scenario.calm : 10))
+            after(max(delay, peer.watchStalledUntil - now), "watch") {
                 if peer.isRunning { peer.follow() }
             }
         }

@@ -29,7 +29,8 @@ final class SimulatedEditor {
         case 0:
             try await tasks.call(peer, "commit", timeout: 10_000) { try await $0.edits.commit() }
         case 1, 2:
-            let request = makeRequest()
+            // Direct edits are few, and only a raised redundancy makes one wait for repair.
+            let request = makeRequest(redundancyOneIn: 2)
             try await tasks.call(peer, "edit", timeout: 10_000) { try await $0.edits.edit(request) }
             world.edits.checkAcknowledged(request)
         case 3: prune(through: peer)
@@ -39,17 +40,31 @@ final class SimulatedEditor {
             try await tasks.call(peer, "write internally", timeout: 8000) {
                 try await $0.drafts.write(toInternalDraft: name)
             }
+        case 6, 7: try await putAndRemove(startingAt: peer)
         default:
             // Concurrent requests to one peer share a batch.
             let writes = (0..<world.random(1...3)).map { _ in
-                tasks.spawn { try await self.write(through: peer) }
+                tasks.spawn { try await self.write(self.makeRequest(), through: peer) }
             }
             for write in writes { _ = try await tasks.wait(for: write) }
         }
     }
 
-    private func write(through peer: SimulatedPeer) async throws {
-        let (request, start) = (makeRequest(), world.log.count)
+    /// Puts a file, and then removes it through a peer that may not have applied the put yet.
+    private func putAndRemove(startingAt first: SimulatedPeer) async throws {
+        let (second, id) = (world.anyAddress(), world.random.next())
+        if second !== first { second.watchStalledUntil = world.now + 2000 }
+        let put = EditRequest(
+            id: id, path: world.random(0...EditedDataset.pathCount - 1),
+            change: .put(Block(value: id, byteCount: Block.smallByteCount)), isExclusive: false)
+        try await write(put, through: first)
+        let removal = EditRequest(
+            id: world.random.next(), path: put.path, change: .remove, isExclusive: false)
+        try await write(removal, through: second)
+    }
+
+    private func write(_ request: EditRequest, through peer: SimulatedPeer) async throws {
+        let start = world.log.count
         let isAccepted = try await tasks.call(peer, "write", timeout: 8000) {
             try await $0.drafts.write(request)
         }
@@ -81,13 +96,13 @@ final class SimulatedEditor {
         world.scenario.redundancies[world.random(0...world.scenario.redundancies.count - 1)]
     }
 
-    private func makeRequest() -> EditRequest {
+    private func makeRequest(redundancyOneIn odds: Int = 25) -> EditRequest {
         let (id, kind) = (world.random.next(), world.random(0...5))
         let file = Block(
             value: id, byteCount: kind < 3 ? Block.fullByteCount : Block.smallByteCount)
         return EditRequest(
             id: id, path: world.random(0...EditedDataset.pathCount - 1),
             change: kind == 5 ? .remove : .put(file), isExclusive: world.random(0...3) == 0,
-            redundancy: world.random(0...24) == 0 ? anyRedundancy() : nil)
+            redundancy: world.random(1...odds) == 1 ? anyRedundancy() : nil)
     }
 }
