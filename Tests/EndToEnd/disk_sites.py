@@ -86,7 +86,7 @@ NOT_REACHED = {
     'only a command that prepares or recovers separate disks does it': (
         'ConfigurationEdit save: saveFile', 'DiskAddition apply: makeDirectory', 'DiskAddition apply: makeDirectory 2',
         'DiskAddition lock: DirectoryLock', 'DiskLabel save: saveFile',
-        'NoShardsMarker save: saveFile'),
+        'NoShardsMarker save: saveFile', 'DiskRelabelling setFilesAsideIfUnknown: makeDirectory'),
     'only separate disks have copies of the root records': (
         'RecordFolder remove: removeFile', 'RecordFolder save: makeDirectory',
         'RecordFolder save: saveFile', 'RecordFolder save: saveFile 2', 'RecordFolder keptPath: makeDirectory',
@@ -96,7 +96,8 @@ NOT_REACHED = {
         'AdoptionFiles saveName: saveFile', 'LocalClock saveReading: saveFile', 'RootRecords+Mirrors keep: saveFile',
         'ServerSurvey+Reading read: removeTree', 'ServerSurvey+Reading scan: makeDirectory'),
     'only a daemon with separate disks does it': (
-        'DiskEnvironment removeUnusedCatalogues: removeTree', 'DiskSupervisor open: DirectoryLock'),
+        'DiskEnvironment removeUnusedCatalogues: removeTree', 'DiskSupervisor open: DirectoryLock',
+        'DiskTakeover mark: saveFile', 'DiskTakeover unmark: removeFile'),
     'only `ingestd reassemble` does it': (
         'ReassembleCommand publish: rename', 'ReassembleCommand publish: synchronizeDirectory',
         'ReassembleCommand withPartialFile: removeFile', 'ShardExpansion expand: FileDescriptor'),

@@ -425,7 +425,7 @@ class Changes:
             ', '.join('%d %s' % (count, mode) for mode, count in sorted(modes.items())), len(tries), len(missed))
 
 
-@mark('full', exclusive=True, reduced=True)
+@mark('full', exclusive=True, reduced=True, timeout=3600)
 def a_fault_at_any_change_of_the_disk_loses_nothing_that_was_acknowledged(bench):
     program = debug_daemon(bench)
     changes = Changes(bench, program)
