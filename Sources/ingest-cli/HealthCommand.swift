@@ -71,7 +71,9 @@ struct HealthCommand: AsyncParsableCommand {
 
         func run() async throws {
             let (peers, tables) = try await service.withClient { client in
-                (try await client.peers(), try await client.shardTables())
+                let peers = try await client.peers()
+                let tables = try await client.shardTables()
+                return (peers, tables)
             }
             try PlacementGraph.lines(peers, tables).forEach(Console.shared.printLine)
         }

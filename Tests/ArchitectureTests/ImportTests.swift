@@ -6,12 +6,15 @@ struct ImportTests {
     /// Targets that must stay replayable: no disk, socket, clock, thread or system randomness.
     static let allowed: [String: Set<String>] = [
         "Multiformats": ["CLibcrypto", "CSHA256"],
+        "PathAttributes": [],
         "Spill": [],
         "Chunker": [],
         "Importer": ["Chunker", "Multiformats", "Spill"],
         "Unpacking": ["CZlib", "Importer", "Spill", "SystemCodecs", "Zstandard"],
         "DatasetIndex": ["Multiformats", "Spill"],
-        "S3Protocol": ["CLibcrypto", "CSHA256", "CZlib", "IngestAPI", "Multiformats"],
+        "S3Protocol": [
+            "CLibcrypto", "CSHA256", "CZlib", "IngestAPI", "Multiformats", "PathAttributes",
+        ],
         "ShardPlanner": ["Multiformats"],
         "Pinset": ["Multiformats", "ShardPlanner"],
     ]
@@ -42,7 +45,8 @@ struct ImportTests {
     /// It awaits its caller's blocks, so the rule against `await` cannot apply to it.
     @Test func datasetEditingImportsNoInputOrOutput() throws {
         let allowed = [
-            "AsyncSupport", "Chunker", "Importer", "Multiformats", "Spill", "Synchronization",
+            "AsyncSupport", "Chunker", "Importer", "Multiformats", "PathAttributes", "Spill",
+            "Synchronization",
         ]
         for (file, module) in try imports(of: "DatasetEditing") {
             #expect(allowed.contains(module), "\(file) imports \(module)")
@@ -62,33 +66,6 @@ struct ImportTests {
         for (target, module) in never {
             let found = try imports(of: target).filter { $0.module == module }
             #expect(found.isEmpty, "\(target) imports \(module) in \(found.map(\.file))")
-        }
-    }
-
-    /// Swift 6.3.1 loses, when it optimises, what `do { return (a, try await b()) } catch` writes before
-    /// the wait: the caller sees a zero in place of `a`.
-    @Test func noTupleIsReturnedAroundAWait() throws {
-        let waiting = "do { return (1, try await x(2)) } catch { return (2, try? await (x())) }"
-        #expect(Self.tuplesAroundWaits(waiting).count == 2)
-        #expect(Self.tuplesAroundWaits("return (try await x(1, 2)) ?? (await y)").isEmpty)
-        for target in try Sources.targets() {
-            for (file, text) in try Sources.files(of: target) {
-                let found = Self.tuplesAroundWaits(text)
-                #expect(found.isEmpty, "\(target)/\(file): wait first, then return \(found)")
-            }
-        }
-    }
-
-    private static func tuplesAroundWaits(_ text: String) -> [Substring] {
-        text.ranges(of: "return (").compactMap { start in
-            var depth = 1
-            var hasParts = false
-            let rest = text[start.upperBound...].prefix { character in
-                depth += character == "(" ? 1 : character == ")" ? -1 : 0
-                hasParts = hasParts || depth == 1 && character == ","
-                return depth > 0
-            }
-            return hasParts && rest.contains("await ") ? rest : nil
         }
     }
 

@@ -184,7 +184,8 @@ final class CompactionRound {
     }
 
     private func relocate(_ layout: CompactionMachine.Layout) async throws -> Set<CID> {
-        let (live, old) = (try await walk(layout), try await loadIndex(of: layout))
+        let live = try await walk(layout)
+        let old = try await loadIndex(of: layout)
         let recorder = IndexRecorder(storage: peer.storage)
         try await peer.storage.workers.run { [blocks, rewritten = Set(shards), written] in
             try blocks.relocate(

@@ -153,7 +153,9 @@ struct FragmentRowReader: Sendable {
         let loaded = try await withThrowingTaskGroup(of: (Int, [UInt8]).self) { [files] group in
             for index in missing {
                 group.addTask {
-                    (index, try await Self.load(range, upTo: end, of: sources[index], from: files))
+                    let bytes = try await Self.load(
+                        range, upTo: end, of: sources[index], from: files)
+                    return (index, bytes)
                 }
             }
             var loaded: [(Int, [UInt8])] = []

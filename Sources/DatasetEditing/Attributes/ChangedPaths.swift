@@ -113,12 +113,17 @@ private final class Comparison {
                 sharesShard = true
                 continue
             }
-            var next = Part(new: (shard.cid, try await new.directory(shard)))
-            if let other { next.old = (other.cid, try await old.directory(other)) }
+            let newNode = try await new.directory(shard)
+            var next = Part(new: (shard.cid, newNode))
+            if let other {
+                let oldNode = try await old.directory(other)
+                next.old = (other.cid, oldNode)
+            }
             pending.append(next)
         }
         for shard in others {
-            pending.append(Part(old: (shard.cid, try await old.directory(shard))))
+            let oldNode = try await old.directory(shard)
+            pending.append(Part(old: (shard.cid, oldNode)))
         }
         return sharesShard
     }

@@ -43,7 +43,8 @@ extension AttributeStore {
             let amended = newest[1].version?.amendedAttributes
         else { return AttributeMergeDocument() }
         let (version, own) = (newest[0], newest[1].version?.attributes)
-        let (base, content) = (try await tree(own, of: newest[1]), try await content(of: version))
+        let base = try await tree(own, of: newest[1])
+        let content = try await content(of: version)
         var rows = try await difference(of: amended, from: own)
         return try await amend(version, dated: amended.amendedAt, in: destination) {
             while let row = try await rows.next() {

@@ -100,7 +100,8 @@ extension AttributeStore {
         let later = try await tree(shown.currentAttributes, of: shown)
         let earlier = try await tree(attributes, of: next)
         if later.resolved(later.since) > earlier.resolved(earlier.since) { paths.add(.root) }
-        let (old, new) = (try await content(of: shown), try await content(of: next))
+        let old = try await content(of: shown)
+        let new = try await content(of: next)
         let recent = ChangeBatch(later.recentPaths.map { PathChange($0, .remove) }).source
         var rows = try await PathUnion(
             recent, difference(of: shown.currentAttributes, from: attributes))

@@ -88,7 +88,8 @@ final class DraftCheck {
         try await request.condition?(snapshot)
         switch request.changes {
         case .planned(let plan):
-            let (before, changes) = (snapshot.view, try await plan(snapshot.view))
+            let before = snapshot.view
+            let changes = try await plan(before)
             var result = DraftWriteResult()
             result.changeCount = changes.count
             if request.countsEntries {

@@ -20,7 +20,8 @@ package struct FileSource: Sendable {
         async throws
     {
         guard let last = range.last else { return }
-        var held = (cid: file.cid, bytes: try await content.block(file.cid))
+        let rootBlock = try await content.block(file.cid)
+        var held = (cid: file.cid, bytes: rootBlock)
         let blocks = BlockStream(
             root: file.cid, rootBlock: held.bytes,
             scope: .entity(EntityBytes(from: range.lowerBound, to: last)), in: content)
@@ -28,7 +29,10 @@ package struct FileSource: Sendable {
         while true {
             switch try walk.next() {
             case .needBlock(let cid):
-                if cid != file.cid { held = (cid, try await blocks.take(cid)) }
+                if cid != file.cid {
+                    let bytes = try await blocks.take(cid)
+                    held = (cid, bytes)
+                }
                 try held.bytes.withUnsafeReadableBytes { try walk.supply($0, for: cid) }
             case .leaf(let leaf):
                 // A dag-pb leaf was supplied just before.

@@ -18,10 +18,16 @@ struct FileRestorer {
         while true {
             switch try walk.next() {
             case .needBlock(let wanted):
-                if wanted != held.cid { held = (wanted, try await source.block(wanted)) }
+                if wanted != held.cid {
+                    let block = try await source.block(wanted)
+                    held = (wanted, block)
+                }
                 try held.block.withUnsafeBytes { try walk.supply($0, for: wanted) }
             case .leaf(let leaf):
-                if leaf.cid != held.cid { held = (leaf.cid, try await source.block(leaf.cid)) }
+                if leaf.cid != held.cid {
+                    let block = try await source.block(leaf.cid)
+                    held = (leaf.cid, block)
+                }
                 try held.block.withUnsafeBytes { bytes in
                     let wanted = try leaf.wantedRange(in: bytes)
                     try write(UnsafeRawBufferPointer(rebasing: bytes[wanted]))

@@ -81,7 +81,8 @@ struct ShardRoutes: Sendable {
     }
 
     private func receipt(_ call: APICall) async throws -> Response {
-        let (cid, version) = (try call.cid(), try await namedVersion(call))
+        let cid = try call.cid()
+        let version = try await namedVersion(call)
         guard let receipt = try await receipts.receipt(of: cid, naming: version) else {
             throw Problem(.pinNotFound, "\(cid) is not a pinned root; GET /pins lists the roots")
         }

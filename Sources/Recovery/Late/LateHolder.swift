@@ -63,7 +63,8 @@ package struct LateHolder {
                 return records
             }
         }
-        let (own, earlier) = (try await load(directory), try await load(directory + "/unknown"))
+        let own = try await load(directory)
+        let earlier = try await load(directory + "/unknown")
         let kept = try await select(own) { LateChanges.keeps($0, besides: $1) }
         for file in LateChanges.withLayers(kept, among: own) {
             try await workers.run { try RootRecords.keep(file, in: directory) }

@@ -179,7 +179,8 @@ extension S3Call {
     }
 
     func listObjects() async throws -> Response {
-        let (query, bucket) = (try ListingQuery(request), try await bucket())
+        let query = try ListingQuery(request)
+        let bucket = try await bucket()
         let listing = try await store.read(bucket) { try await $0.objects.list(query) }
         return .xml(listing.document(for: request, query, owner: bucket.owner))
     }

@@ -95,7 +95,8 @@ extension S3Call {
     }
 
     func listMultipartUploads() async throws -> Response {
-        let (query, target) = (try ListingQuery(request), try await bucketWithUploads())
+        let query = try ListingQuery(request)
+        let target = try await bucketWithUploads()
         let afterID = head.parameter("upload-id-marker")?.lossyText ?? ""
         var items: [(key: [UInt8], upload: OpenUploadIndex.Upload?)] = []
         let start = query.prefix.lexicographicallyPrecedes(query.after) ? query.after : query.prefix

@@ -34,7 +34,8 @@ final class PartWriter: Sendable {
                 upload.changes(adding: [try change($0, $1)])
             }.summary
         }
-        let (draft, slot) = (upload.draft, try await importer.takeSlot())
+        let draft = upload.draft
+        let slot = try await importer.takeSlot()
         defer { withExtendedLifetime(slot) {} }
         let isBuffered = queue.withLock {
             $0.begin(number, byteCount: byteCount, to: importer.destination, in: draft, at: .now)

@@ -48,7 +48,10 @@ struct FileRangeReader: Sendable {
         if requests.count == 1 { return try await read(requests[0].runs, on: requests[0].peer) }
         return try await withThrowingTaskGroup(of: ([Int], [Outcome]).self) { group in
             for (peer, numbers) in requests {
-                group.addTask { (numbers, try await read(numbers, on: peer)) }
+                group.addTask {
+                    let outcomes = try await read(numbers, on: peer)
+                    return (numbers, outcomes)
+                }
             }
             var outcomes = [Outcome](repeating: .unreachable, count: runs.count)
             for try await (numbers, results) in group {

@@ -61,10 +61,8 @@ package struct BaseCatalog: Sendable {
         base: BaseDocument, keys: ReusableKeys
     ) {
         try await withSelection(name, token: token) { selection in
-            (
-                BaseDocument(root: selection.root, complete: selection.isComplete),
-                try await keys(of: selection)
-            )
+            let keys = try await keys(of: selection)
+            return (BaseDocument(root: selection.root, complete: selection.isComplete), keys)
         }
     }
 

@@ -267,7 +267,12 @@ struct VerifyCommand: AsyncParsableCommand {
         /// Concurrently, with the results in the given order.
         func load(_ cids: ArraySlice<CID>) async -> [(CID, Loaded)] {
             await withTaskGroup(of: (Int, Loaded).self) { group in
-                for index in cids.indices { group.addTask { (index, await load(cids[index])) } }
+                for index in cids.indices {
+                    group.addTask {
+                        let loaded = await load(cids[index])
+                        return (index, loaded)
+                    }
+                }
                 let results = await group.reduce(into: []) { $0.append($1) }
                 return results.sorted { $0.0 < $1.0 }.map { (cids[$0], $1) }
             }

@@ -30,7 +30,8 @@ struct TLSCommand: ParsableCommand {
         var hosts: [String] = []
 
         func run() async throws {
-            let (directory, values) = (settings.data.directory, try await settings.values())
+            let directory = settings.data.directory
+            let values = try await settings.values()
             let path = values.text(.tlsCertificate)
             guard let issued = try IssuedCertificate(in: directory, configuredPath: path) else {
                 throw ValidationError(
