@@ -44,11 +44,6 @@ package enum PercentCoding {
         }
     }
 
-    /// Length of what `appendQueryEscaped` appends.
-    package static func queryEscapedByteCount(_ bytes: some Sequence<UInt8>) -> Int {
-        bytes.reduce(0) { $0 + (isUnreserved($1) || $1 == UInt8(ascii: " ") ? 1 : 3) }
-    }
-
     private static func isUnreserved(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),

@@ -83,7 +83,7 @@ public enum Multibase: UInt8, CaseIterable, Sendable {
     }
 
     /// Appends `bytes` as text without the character that names the base.
-    func append(_ bytes: UnsafeRawBufferPointer, to text: inout [UInt8]) {
+    package func append(_ bytes: UnsafeRawBufferPointer, to text: inout [UInt8]) {
         guard let bitsPerCharacter else { return appendWhole(bytes, to: &text) }
         let start = text.count
         appendBits(bytes, bitsPerCharacter: bitsPerCharacter, to: &text)
@@ -91,7 +91,7 @@ public enum Multibase: UInt8, CaseIterable, Sendable {
     }
 
     /// The bytes of `text[start...]`, which has no character naming the base.
-    func decodeBody(_ text: [UInt8], from start: Int) throws(MultibaseError) -> [UInt8] {
+    package func decodeBody(_ text: [UInt8], from start: Int) throws(MultibaseError) -> [UInt8] {
         guard let bitsPerCharacter else { return try decodeWhole(text, from: start) }
         guard (text.count - start).isMultiple(of: groupLength) else { throw .incomplete(self) }
         var digits = text

@@ -1,3 +1,4 @@
+import AsyncSupport
 import CoreMetrics
 import Synchronization
 
@@ -5,8 +6,7 @@ import Synchronization
 final class TransferMeter: Sendable {
     private struct State {
         var bytesPerSecond: Double?
-        /// When all bytes so far fit the rate.
-        var settledAt = ContinuousClock.now
+        var pacer = BytePacer(start: .now, allowance: .milliseconds(50))
         var objectCount = 0
         var byteCount = 0
         var waitCount = 0
@@ -69,10 +69,7 @@ final class TransferMeter: Sendable {
         let deadline = state.withLock { state in
             state.byteCount += byteCount
             return state.bytesPerSecond.map {
-                // The allowance makes up for sleeps that end late.
-                let start = max(state.settledAt, .now - .milliseconds(50))
-                state.settledAt = start + .seconds(Double(byteCount) / $0)
-                return state.settledAt
+                state.pacer.reserve(byteCount, bytesPerSecond: $0, now: .now).upperBound
             }
         }
         if let deadline { try await sleep(for: ContinuousClock.now.duration(to: deadline)) }

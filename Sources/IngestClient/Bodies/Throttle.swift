@@ -1,10 +1,11 @@
+import AsyncSupport
 import Synchronization
 
 /// How fast uploads send, all of them together.
 final class SendPace: Sendable {
     private let bytesPerSecond: Int
-    /// When what was let go so far may have been sent.
-    private let due = Mutex(ContinuousClock.now)
+    /// Several uploads send concurrently.
+    private let pacer = Mutex(BytePacer(start: .now))
 
     /// - Parameter bytesPerSecond: At least 1.
     init(bytesPerSecond: Int) {
@@ -17,10 +18,8 @@ final class SendPace: Sendable {
     /// Waits until so many bytes more may be sent.
     func wait(for byteCount: Int) async throws {
         let now = ContinuousClock.now
-        let start = due.withLock { due in
-            let start = max(due, now)
-            due = start + .nanoseconds(Int64(Double(byteCount) / Double(bytesPerSecond) * 1e9))
-            return start
+        let start = pacer.withLock {
+            $0.reserve(byteCount, bytesPerSecond: Double(bytesPerSecond), now: now).lowerBound
         }
         if start > now { try await Task.sleep(until: start, clock: .continuous) }
     }

@@ -11,7 +11,7 @@ enum DAGJSON {
         case .negative: text.append(contentsOf: String(value.integerValue ?? .min).utf8)
         case .bytes(let bytes):
             text.append(contentsOf: #"{"/":{"bytes":""#.utf8)
-            Base64.append(bytes, to: &text)
+            bytes.withUnsafeBytes { Multibase.base64.append($0, to: &text) }
             text.append(contentsOf: #""}}"#.utf8)
         case .text(let utf8): append(string: utf8, to: &text)
         case .array(let items):
@@ -51,37 +51,5 @@ enum DAGJSON {
             }
         }
         text.append(UInt8(ascii: "\""))
-    }
-}
-
-/// Base64 without padding (RFC 4648, section 4), as DAG-JSON writes bytes.
-enum Base64 {
-    private static let alphabet = Array(
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-
-    static func append(_ bytes: [UInt8], to text: inout [UInt8]) {
-        for start in stride(from: 0, to: bytes.count, by: 3) {
-            let group = bytes[start..<min(start + 3, bytes.count)]
-            let word = group.reduce(0) { $0 << 8 | Int($1) } << (8 * (3 - group.count))
-            for index in 0...group.count { text.append(alphabet[word >> (18 - 6 * index) & 63]) }
-        }
-    }
-
-    /// `nil` for anything that `append` does not write.
-    static func decode(_ text: [UInt8]) -> [UInt8]? {
-        var bytes: [UInt8] = []
-        var bits = 0
-        var bitCount = 0
-        for character in text {
-            guard let value = alphabet.firstIndex(of: character) else { return nil }
-            bits = bits << 6 | value
-            bitCount += 6
-            if bitCount >= 8 {
-                bitCount -= 8
-                bytes.append(UInt8(bits >> bitCount & 255))
-            }
-            bits &= (1 << bitCount) - 1
-        }
-        return bitCount < 6 && bits == 0 ? bytes : nil
     }
 }

@@ -66,7 +66,8 @@ struct DAGJSONParser {
     private func special(_ value: CBOR) -> CBOR? {
         if let text = value.stringValue { return (try? CID(text)).map { .cid($0) } }
         guard value.mapValue?.count == 1, let base64 = value["bytes"]?.textValue else { return nil }
-        return Base64.decode(base64).map { .bytes($0) }
+        // The caller reports any malformed value by its position.
+        return (try? Multibase.base64.decodeBody(base64, from: 0)).map { .bytes($0) }
     }
 
     private mutating func number() -> CBOR? {
