@@ -194,7 +194,7 @@ struct InitCommand: AsyncParsableCommand {
         print("peer \(identity.peer)")
         if let former {
             former.printMissing(
-                from: try await SettingValues.load(
+                from: try SettingValues.load(
                     flags: [:], file: data.configurationFile, fileIsRequired: true,
                     environment: ProcessInfo.processInfo.environment))
         } else if adopt {
@@ -238,7 +238,7 @@ extension InitCommand {
             print("keeping \(path); check that it has \(name): \(value)")
         }
         guard !settings.isEmpty else { return }
-        let saved = try await SettingValues.load(
+        let saved = try SettingValues.load(
             flags: [:], file: path, fileIsRequired: true, environment: [:])
         let missing = Setting.all.compactMap { setting -> String? in
             guard let value = settings[setting.name], value != saved.text(setting) else {

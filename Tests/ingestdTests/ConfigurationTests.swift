@@ -11,7 +11,7 @@ struct ConfigurationTests {
         let path = NSTemporaryDirectory() + "ingestd-\(UUID().uuidString).yaml"
         defer { try? FileManager.default.removeItem(atPath: path) }  // it may not have been made
         if let file { try file.write(toFile: path, atomically: true, encoding: .utf8) }
-        let values = try await SettingValues.load(
+        let values = try SettingValues.load(
             flags: flags, file: path, fileIsRequired: file != nil, environment: environment)
         return try DaemonConfiguration(
             dataDirectory: "/nowhere", values, machineName: "machine")
@@ -27,6 +27,18 @@ struct ConfigurationTests {
             try await load(
                 flags: ["api.max-uploads": "5"], environment: environment, file: file
             ).maxUploads == 5)
+    }
+
+    @Test func anEmptyVariableOverridesTheFile() throws {
+        let path = NSTemporaryDirectory() + "ingestd-\(UUID().uuidString).yaml"
+        try "api:\n  tls-certificate: api.crt\n".write(
+            toFile: path, atomically: true, encoding: .utf8)
+        defer { unlink(path) }
+        let values = try SettingValues.load(
+            flags: [:], file: path, fileIsRequired: true,
+            environment: ["INGESTD_API_TLS_CERTIFICATE": ""])
+        #expect(values.text(.tlsCertificate).isEmpty)
+        #expect(values.file(deciding: .tlsCertificate) == nil)
     }
 
     @Test func theFileThatInitWritesIsRead() async throws {

@@ -13,7 +13,7 @@ struct TypedFileTests {
         let path = NSTemporaryDirectory() + UUID().uuidString
         try text.write(toFile: path, atomically: false, encoding: encoding)
         defer { unlink(path) }
-        let values = try await SettingValues.load(
+        let values = try SettingValues.load(
             flags: [:], file: path, fileIsRequired: true, environment: [:])
         return try DaemonConfiguration(dataDirectory: "/nowhere", values, machineName: "machine")
     }

@@ -26,7 +26,7 @@ struct SettingOptions: ParsableArguments {
 
     /// The same as text.
     func values(requiringFile: Bool = true) async throws -> SettingValues {
-        try await SettingValues.load(
+        try SettingValues.load(
             flags: flags.values, file: file ?? data.configurationFile,
             fileIsRequired: requiringFile && file != nil,
             environment: ProcessInfo.processInfo.environment)

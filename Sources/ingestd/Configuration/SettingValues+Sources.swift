@@ -1,4 +1,3 @@
-import Configuration
 import IngestAPI
 import PosixIO
 import Yams
@@ -12,29 +11,14 @@ extension SettingValues {
     ///   - file: The configuration file; may be missing unless `fileIsRequired`.
     static func load(
         flags: [String: String], file: String, fileIsRequired: Bool, environment: [String: String]
-    ) async throws -> SettingValues {
+    ) throws -> SettingValues {
         try checkVariables(environment.keys)
         let exists = try FileSystem.loadStatus(file) != nil
         let saved = exists || fileIsRequired ? try readFile(file) : [:]
-        let reader = ConfigReader(providers: [
-            provider("flags", flags),
-            EnvironmentVariablesProvider(environmentVariables: environment)
-                .prefixKeys(with: "ingestd"),
-            provider("file", saved),
-        ])
         let variables = Setting.all.filter { environment[$0.variable] != nil }.map(\.name)
-        return SettingValues(file: file, overridden: Set(variables + flags.keys)) {
-            reader.string(forKey: ConfigKey($0))
+        return SettingValues(file: file, overridden: Set(variables + flags.keys)) { name in
+            flags[name] ?? environment[Setting.variable(of: name)] ?? saved[name]
         }
-    }
-
-    private static func provider(_ name: String, _ values: [String: String]) -> InMemoryProvider {
-        InMemoryProvider(
-            name: name,
-            values: Dictionary(
-                uniqueKeysWithValues: values.map {
-                    (AbsoluteConfigKey(ConfigKey($0)), ConfigValue(stringLiteral: $1))
-                }))
     }
 
     /// A misspelt variable would silently leave its default in force.
