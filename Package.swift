@@ -16,8 +16,6 @@ let package = Package(
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-async-algorithms", from: "1.1.4"),
-        .package(
-            url: "https://github.com/apple/swift-configuration", from: "1.4.0", traits: ["YAML"]),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
@@ -43,6 +41,7 @@ let package = Package(
         // Swift modules
         .target(name: "AsyncSupport"),
         .target(name: "Multiformats", dependencies: ["CLibcrypto", "CSHA256"]),
+        .target(name: "PathAttributes"),
         .target(name: "Spill"),
         .target(name: "Chunker"),
         .target(name: "Zstandard"),
@@ -62,7 +61,9 @@ let package = Package(
         .target(name: "IngestAPI", dependencies: ["CShims", "Importer", "Multiformats"]),
         .target(
             name: "S3Protocol",
-            dependencies: ["CLibcrypto", "CSHA256", "CZlib", "IngestAPI", "Multiformats"]),
+            dependencies: [
+                "CLibcrypto", "CSHA256", "CZlib", "IngestAPI", "Multiformats", "PathAttributes",
+            ]),
         .target(
             name: "ImportPipeline",
             dependencies: [
@@ -79,7 +80,9 @@ let package = Package(
         .target(name: "DatasetIndex", dependencies: ["Multiformats", "Spill"]),
         .target(
             name: "DatasetEditing",
-            dependencies: ["AsyncSupport", "Chunker", "Importer", "Multiformats", "Spill"]),
+            dependencies: [
+                "AsyncSupport", "Chunker", "Importer", "Multiformats", "PathAttributes", "Spill",
+            ]),
         .target(
             name: "ErasureCoding",
             dependencies: [
@@ -190,10 +193,9 @@ let package = Package(
             name: "ImportService",
             dependencies: [
                 "AsyncSupport", "Chunker", "DatasetEditing", "EditService", "FileImport",
-                "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "Pinset",
-                "PosixIO", "S3Protocol", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
-                "Unpacking",
-                "UploadService",
+                "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PathAttributes",
+                "PeerRuntime", "Pinset", "PosixIO", "S3Protocol", "ShardPlanner", "ShardReading",
+                "ShardStorage", "Spill", "Unpacking", "UploadService",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
@@ -232,9 +234,9 @@ let package = Package(
             name: "S3Server",
             dependencies: [
                 "AsyncSupport", "Chunker", "DatasetEditing", "EditService", "ImportPipeline",
-                "Importer", "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime",
-                "PeerTransport", "Pinset", "PosixIO", "S3Protocol", "ShardPlanner", "ShardReading",
-                "UploadService",
+                "Importer", "IngestAPI", "IngestServer", "Multiformats", "PathAttributes",
+                "PeerRuntime", "PeerTransport", "Pinset", "PosixIO", "S3Protocol", "ShardPlanner",
+                "ShardReading", "UploadService",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
@@ -276,7 +278,6 @@ let package = Package(
                 "ShardPlanner", "ShardReading", "ShardStorage", "Spill", "Telemetry",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
-                .product(name: "Configuration", package: "swift-configuration"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
@@ -504,12 +505,6 @@ let package = Package(
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "Yams", package: "Yams"),
             ]),
-        .executableTarget(
-            name: "BlockCatalogueBenchmark",
-            dependencies: [
-                "PosixIO", "SeededRandom", "ShardStorage",
-                .product(name: "GRDBSQLite", package: "GRDB.swift"),
-            ], path: "benchmarks/Sources/BlockCatalogueBenchmark"),
         .executableTarget(
             name: "PinsetBenchmark",
             dependencies: [

@@ -1,4 +1,5 @@
 import Importer
+import PathAttributes
 
 /// Three-way merges of the attributes of one object (RFC 0033).
 ///
@@ -11,63 +12,58 @@ package enum AttributeMerge {
         case take(Attributes)
     }
 
-    /// The keys that ingestd keeps for itself. S3 does not show them.
-    package static let privateKeys: Set = [
-        PathRecord.stampKey, PathRecord.clearedKey, sourceKey, mirrorKey, historyKey,
-    ]
-    /// A digest of each header and tag that the source of an import had.
-    private static let sourceKey = "s"
-    /// A digest of the attributes that a mirror has brought.
-    private static let mirrorKey = "o"
-    /// The IDs of the latest amendments, newest first. Each is a random part, so that two clusters
-    /// never make the same one, followed by a digest of the amendment's result.
-    private static let historyKey = "a"
     private static let historyLimit = 8
-    /// The ETag, the checksum, the parts and the multipart upload, which all describe the bytes.
-    private static let contentKeys: Set = ["e", "c", "p", "u"]
-    private static let tagPrefix = PathRecord.tagsKey + ":"
+    private static let tagPrefix = AttributeKey.tags.rawValue + ":"
 
     // MARK: Imports
 
     /// Adds the record of what a source has to the attributes that it has sent.
     package static func recordingSource(_ fetched: Attributes) -> Attributes {
         let digests = fields(of: fetched).map { digest($0.key) + digest($0.value) }
-        return fetched.merging([sourceKey: "." + digests.sorted().joined()]) { $1 }
+        var recorded = fetched
+        recorded[attribute: .importedFields] = "." + digests.sorted().joined()
+        return recorded
     }
 
     /// Applies the headers and tags that a source has changed since the last import of the same
     /// content, and keeps the others as they are here.
     package static func importing(_ fetched: Attributes, over local: Attributes) -> Attributes {
-        let (theirs, earlier) = (fields(of: fetched), local[sourceKey].map(digests(in:)))
+        let (theirs, earlier) = (
+            fields(of: fetched), local[attribute: .importedFields].map(digests(in:))
+        )
         var merged = fields(of: local)
         if let earlier {
             for name in Set(merged.keys).union(theirs.keys)
             where earlier[digest(name)] != theirs[name].map(digest) {
                 merged[name] = theirs[name]
             }
-        } else if fetched[sourceKey] != nil {
+        } else if fetched[attribute: .importedFields] != nil {
             // Without a record, the source's headers win, and no tag is lost.
             merged = merged.filter { $0.key.hasPrefix(tagPrefix) }.merging(theirs) { $1 }
         }
         // Release 0.5.0 has stored the ETag of a source without checking it.
-        let isUnchecked = local[PathRecord.stampKey] != nil && earlier == nil
-        let keepsContent = local["e"] != nil && (!isUnchecked || fetched[sourceKey] == nil)
-        var result = (keepsContent ? local : fetched).filter { contentKeys.contains($0.key) }
+        let isUnchecked = local[attribute: .importStamp] != nil && earlier == nil
+        let keepsContent =
+            local[attribute: .etag] != nil
+            && (!isUnchecked || fetched[attribute: .importedFields] == nil)
+        var result = (keepsContent ? local : fetched).filter {
+            AttributeKey.role(of: $0.key) == .content
+        }
         result.merge(attributes(of: merged)) { $1 }
-        result[PathRecord.stampKey] = fetched[PathRecord.stampKey]
-        result[sourceKey] = fetched[sourceKey]
-        result[historyKey] = local[historyKey]
+        result[attribute: .importStamp] = fetched[attribute: .importStamp]
+        result[attribute: .importedFields] = fetched[attribute: .importedFields]
+        result[attribute: .history] = local[attribute: .history]
         return result
     }
 
     /// What a user can change independently: each header, and each tag.
     private static func fields(of attributes: Attributes) -> Attributes {
         var fields = attributes.filter {
-            !contentKeys.contains($0.key) && !privateKeys.contains($0.key)
+            ![.content, .provenance].contains(AttributeKey.role(of: $0.key))
         }
         // The text is split as bytes, because a combining mark can follow a separator.
-        for tag in fields.removeValue(forKey: PathRecord.tagsKey)?.utf8.split(separator: 0x26) ?? []
-        {
+        let tags = fields.removeValue(forKey: AttributeKey.tags.rawValue) ?? ""
+        for tag in tags.utf8.split(separator: 0x26) {
             let name = String(decoding: tag.prefix { $0 != 0x3D }, as: UTF8.self)
             fields[tagPrefix + name] = String(decoding: tag, as: UTF8.self)
         }
@@ -78,7 +74,7 @@ package enum AttributeMerge {
         let isTag = { (name: String) in name.utf8.starts(with: tagPrefix.utf8) }
         var attributes = fields.filter { !isTag($0.key) }
         let tags = fields.filter { isTag($0.key) }.sorted { $0.key < $1.key }.map(\.value)
-        if !tags.isEmpty { attributes[PathRecord.tagsKey] = tags.joined(separator: "&") }
+        if !tags.isEmpty { attributes[attribute: .tags] = tags.joined(separator: "&") }
         return attributes
     }
 
@@ -99,13 +95,13 @@ package enum AttributeMerge {
     package static func amending(_ old: Attributes, to new: Attributes) -> Attributes {
         var result = new
         guard shown(new) != shown(old) else {
-            result[historyKey] = old[historyKey]
+            result[attribute: .history] = old[attribute: .history]
             return result
         }
         let random = String(UInt32.random(in: 0...UInt32.max), radix: 16)
         let ids = [random + check(of: new)] + history(of: old)
-        result[historyKey] = ids.prefix(historyLimit).joined(separator: " ")
-        if isCopy(result) { result[mirrorKey] = nil }
+        result[attribute: .history] = ids.prefix(historyLimit).joined(separator: " ")
+        if isCopy(result) { result[attribute: .mirrored] = nil }
         return result
     }
 
@@ -118,7 +114,9 @@ package enum AttributeMerge {
         if shown(theirs) == shown(base), history(of: theirs) == history(of: base) {
             return .take(base)
         }
-        return .take(theirs.isEmpty ? [:] : theirs.merging([mirrorKey: digest(of: theirs)]) { $1 })
+        var copy = theirs
+        if !copy.isEmpty { copy[attribute: .mirrored] = digest(of: theirs) }
+        return .take(copy)
     }
 
     /// Moves an amendment that was made here from a version to its mirrored successor.
@@ -138,11 +136,14 @@ package enum AttributeMerge {
         if follows(ours, theirs) { return .keep }
         if follows(theirs, ours) { return .take(theirs) }
         if shown(theirs) == shown(ours) { return .keep }
-        if shown(ours) == shown(base) || isCopy(ours) || theirs[mirrorKey] == digest(of: ours) {
+        if shown(ours) == shown(base) || isCopy(ours)
+            || theirs[attribute: .mirrored] == digest(of: ours)
+        {
             return .take(theirs)
         }
         let isOld =
-            shown(theirs) == shown(base) || isCopy(theirs) || ours[mirrorKey] == digest(of: theirs)
+            shown(theirs) == shown(base) || isCopy(theirs)
+            || ours[attribute: .mirrored] == digest(of: theirs)
         return isOld ? .keep : .conflict
     }
 
@@ -153,7 +154,7 @@ package enum AttributeMerge {
 
     /// Empty if a write that is no amendment has changed the attributes since.
     private static func history(of attributes: Attributes) -> [String] {
-        let ids = attributes[historyKey]?.split(separator: " ").map(String.init) ?? []
+        let ids = attributes[attribute: .history]?.split(separator: " ").map(String.init) ?? []
         return ids.first?.hasSuffix(check(of: attributes)) == true ? ids : []
     }
 
@@ -162,12 +163,12 @@ package enum AttributeMerge {
     }
 
     private static func isCopy(_ attributes: Attributes) -> Bool {
-        attributes[mirrorKey] == digest(of: attributes)
+        attributes[attribute: .mirrored] == digest(of: attributes)
     }
 
-    /// Without the private keys.
+    /// Without the provenance.
     package static func shown(_ attributes: Attributes) -> Attributes {
-        attributes.filter { !privateKeys.contains($0.key) }
+        attributes.filter { AttributeKey.role(of: $0.key) != .provenance }
     }
 
     // MARK: Digests

@@ -1,5 +1,6 @@
 import Importer
 import Multiformats
+import PathAttributes
 
 /// One change of a tree. Missing parent directories are implied.
 package struct PathChange: Equatable, Sendable {
@@ -67,7 +68,8 @@ package struct PathChange: Equatable, Sendable {
 
     /// Never empty for a file, which would then inherit the attributes that the amendment removes.
     private var amendedAttributes: [String: String] {
-        attributes.isEmpty && action != .amend(nil) ? [PathRecord.clearedKey: ""] : attributes
+        attributes.isEmpty && action != .amend(nil)
+            ? [AttributeKey.cleared.rawValue: ""] : attributes
     }
 
     /// Whether it hides everything older at and below its path.

@@ -1,16 +1,10 @@
 import Multiformats
+import PathAttributes
 
 /// When a path last changed, and what is stored about it besides its content.
 package struct PathRecord: Equatable, Sendable {
     /// A time that is further ahead of the clocks than this many milliseconds is wrong.
     package static let clockTolerance: Int64 = 15 * 60_000
-
-    /// The attribute that has the S3 tags.
-    package static let tagsKey = "t"
-    /// The attribute that identifies the source of an imported file.
-    package static let stampKey = "i"
-    /// Marks a file whose attributes were all removed.
-    static let clearedKey = "n"
 
     /// Milliseconds since 1970.
     package var time: Int64
@@ -23,7 +17,7 @@ package struct PathRecord: Equatable, Sendable {
 
     /// For the same content with another mode or time, which the next import has to compare again.
     package func attributes(movedFrom old: TreeEntry, to new: TreeEntry) -> [String: String] {
-        attributes.filter { $0.key != Self.stampKey || old.cid == new.cid }
+        attributes.filter { $0.key != AttributeKey.importStamp.rawValue || old.cid == new.cid }
     }
 }
 

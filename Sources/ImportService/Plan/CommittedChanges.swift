@@ -1,4 +1,5 @@
 import DatasetEditing
+import PathAttributes
 
 /// What an import commits: the changes of its plan, with their files from the draft.
 ///
@@ -19,7 +20,9 @@ struct CommittedChanges: ChangeSource {
             draft.advance()
             // It has only replaced the row of an earlier job.
             row.replaces = false
-            if row.attributes.removeValue(forKey: ImportAttribute.job) == job { return row }
+            if row.attributes.removeValue(forKey: AttributeKey.importJob.rawValue) == job {
+                return row
+            }
         }
         while let item = try await plan.next() {
             if let change = try await change(for: item) { return change }
@@ -39,14 +42,14 @@ struct CommittedChanges: ChangeSource {
             return change
         case .fetch, .take:
             guard var row = try await draft.change(at: item.path),
-                row.attributes.removeValue(forKey: ImportAttribute.job) == job
-                    || item.stamp != nil && row.attributes[ImportAttribute.stamp] == item.stamp
+                row.attributes.removeValue(forKey: AttributeKey.importJob.rawValue) == job
+                    || item.stamp != nil && row.attributes[attribute: .importStamp] == item.stamp
             else {
                 throw ImportFailure(
                     .conflict, "the draft of the import has lost \(item.path); import again")
             }
             row.replaces = false
-            return row.attributes[ImportAttribute.failure] == nil ? row : nil
+            return row.attributes[attribute: .importFailure] == nil ? row : nil
         }
     }
 }

@@ -1,6 +1,7 @@
 import DatasetEditing
 import EditService
 import Importer
+import PathAttributes
 import Pinset
 
 /// Looks up ascending paths in a stream of changes.
@@ -74,7 +75,7 @@ struct Comparison {
             return nil
         }
         if changesKind, try await !replaceEntries(below: item.path) { return item.path }
-        if let stamp = existing?.attributes[ImportAttribute.stamp],
+        if let stamp = existing?.attributes[attribute: .importStamp],
             [item.stamp, item.formerStamp].contains(stamp), case .put(let file) = existing?.action,
             try await !losses.affect(file.cid)
         {
@@ -171,13 +172,13 @@ struct Comparison {
     private mutating func hasRow(stamped stamp: String, below path: EditPath) async throws -> Bool {
         _ = try await draft.change(at: path)
         guard let row = try await draft.peek() else { return false }
-        return path.contains(row.path) && row.attributes[ImportAttribute.stamp] == stamp
+        return path.contains(row.path) && row.attributes[attribute: .importStamp] == stamp
     }
 
     private mutating func isInDraft(_ item: PlanItem) async throws -> Bool {
         guard let stamp = item.stamp, let row = try await draft.change(at: item.draftPath()),
             case .put = row.action
         else { return false }
-        return row.attributes[ImportAttribute.stamp] == stamp
+        return row.attributes[attribute: .importStamp] == stamp
     }
 }

@@ -68,7 +68,7 @@ struct PlanItem: Hashable, Sendable {
 }
 
 extension PlanItem {
-    /// No key or value contains NUL.
+    /// The columns of a plan's row, which are unrelated to `AttributeKey`. No key or value contains NUL.
     var fields: [String: String] {
         var fields = [
             "a": action.rawValue, "p": Self.text(path.joined), "n": Self.text(object.name),
@@ -123,14 +123,4 @@ extension PlanItem {
     private static func text(_ bytes: some Sequence<UInt8>) -> String {
         URIText.encode(bytes, keepingSlashes: true)
     }
-}
-
-/// The attributes that an import adds to those of S3.
-enum ImportAttribute {
-    /// `PlanItem.stamp`. Only this one is committed.
-    static let stamp = PathRecord.stampKey
-    /// The job that wrote a row of the draft.
-    static let job = "j"
-    /// Why the object or part could not be fetched.
-    static let failure = "x"
 }

@@ -5,6 +5,7 @@ import ImportPipeline
 import Importer
 import IngestAPI
 import NIOCore
+import PathAttributes
 import Pinset
 import Spill
 import Unpacking
@@ -186,6 +187,6 @@ final class ArchiveUnit {
             }
         return PathChange(
             try EditPath(components: top.components + entry.names), action,
-            attributes: [ImportAttribute.job: job.job.id])
+            attributes: [AttributeKey.importJob.rawValue: job.job.id])
     }
 }

@@ -2,6 +2,7 @@ import DatasetEditing
 import EditService
 import Importer
 import NIOCore
+import PathAttributes
 import UploadService
 
 /// Turns one object or part into a file.
@@ -83,7 +84,7 @@ struct ObjectFetcher: Sendable {
         (fetched.attributes, fetched.warning) =
             try await download.head.loadAttributes?() ?? ([:], download.warning)
         if download.isListedVersion || item.object.sha256 != nil {
-            fetched.attributes[ImportAttribute.stamp] = item.stamp
+            fetched.attributes[attribute: .importStamp] = item.stamp
         }
         return fetched
     }

@@ -2,6 +2,7 @@ import AsyncSupport
 import DatasetEditing
 import EditService
 import Multiformats
+import PathAttributes
 import Pinset
 import S3Protocol
 import ShardReading
@@ -82,9 +83,10 @@ final class UnitWriter {
                 job.logFailure(path: item.path.description, reason: "\(fault)")
             }
             // Unlike a file, this row does not hide the parts below it from a rerun.
-            row.attributes[ImportAttribute.failure] = String("\(fault)".unicodeScalars.prefix(1000))
+            row.attributes[attribute: .importFailure] = String(
+                "\(fault)".unicodeScalars.prefix(1000))
         }
-        row.attributes[ImportAttribute.job] = job.job.id
+        row.attributes[attribute: .importJob] = job.job.id
         try await append(row)
     }
 
@@ -103,13 +105,13 @@ final class UnitWriter {
         var (files, attributes) = ([FileSource](), [String: String]())
         for part in item.parts {
             guard let row = try await rows.change(at: part.draftPath()) else { return nil }
-            if let reason = row.attributes[ImportAttribute.failure],
-                row.attributes[ImportAttribute.job] == job.job.id
+            if let reason = row.attributes[attribute: .importFailure],
+                row.attributes[attribute: .importJob] == job.job.id
             {
                 throw SourceFault(.permanent, reason)
             }
             guard case .put(let file) = row.action,
-                row.attributes[ImportAttribute.stamp] == item.stamp
+                row.attributes[attribute: .importStamp] == item.stamp
             else { return nil }
             files.append(FileSource(file: file, content: content))
             attributes = row.attributes

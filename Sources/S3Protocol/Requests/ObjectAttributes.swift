@@ -1,3 +1,5 @@
+import PathAttributes
+
 /// What is stored about an object or a part besides its bytes.
 package struct ObjectAttributes: Equatable, Sendable {
     /// The headers that a write stores and a read returns.
@@ -59,16 +61,19 @@ package struct ObjectAttributes: Equatable, Sendable {
 
     /// Reads `stored`.
     package init(stored: [String: String]) {
-        etag = stored["e"]
-        uploadID = stored["u"]
+        etag = stored[attribute: .etag]
+        uploadID = stored[attribute: .uploadID]
         // They were checked when they were written.
-        tags = stored["t"].flatMap { try? TagSet(query: $0, limit: .max) } ?? TagSet()
-        parts = stored["p"].flatMap(PartTable.init(stored:))
-        if let (name, text) = stored["c"]?.halves(at: ":") {
+        tags = stored[attribute: .tags].flatMap { try? TagSet(query: $0, limit: .max) } ?? TagSet()
+        parts = stored[attribute: .parts].flatMap(PartTable.init(stored:))
+        if let (name, text) = stored[attribute: .checksum]?.halves(at: ":") {
             checksum = ChecksumAlgorithm(rawValue: name).map { Checksum($0, text: text) }
         }
         for (name, value) in stored {
-            if name.hasPrefix("m:") { headers[Self.metadataPrefix + name.dropFirst(2)] = value }
+            if name.hasPrefix(AttributeKey.metadataPrefix) {
+                let suffix = name.dropFirst(AttributeKey.metadataPrefix.count)
+                headers[Self.metadataPrefix + suffix] = value
+            }
             if Self.storedHeaders.contains(name) { headers[name] = value }
         }
     }
@@ -78,13 +83,14 @@ package struct ObjectAttributes: Equatable, Sendable {
         var stored: [String: String] = [:]
         for (name, value) in headers {
             let isMetadata = name.hasPrefix(Self.metadataPrefix)
-            stored[isMetadata ? "m:" + name.dropFirst(Self.metadataPrefix.count) : name] = value
+            let suffix = name.dropFirst(Self.metadataPrefix.count)
+            stored[isMetadata ? AttributeKey.metadataPrefix + suffix : name] = value
         }
-        stored["e"] = etag
-        stored["u"] = uploadID
-        stored["t"] = tags.stored
-        stored["p"] = parts?.stored
-        stored["c"] = checksum.map { "\($0.algorithm.rawValue):\($0.text)" }
+        stored[attribute: .etag] = etag
+        stored[attribute: .uploadID] = uploadID
+        stored[attribute: .tags] = tags.stored
+        stored[attribute: .parts] = parts?.stored
+        stored[attribute: .checksum] = checksum.map { "\($0.algorithm.rawValue):\($0.text)" }
         return stored
     }
 

@@ -3,6 +3,7 @@ import EditService
 import Hummingbird
 import IngestAPI
 import NIOCore
+import PathAttributes
 import Pinset
 import S3Protocol
 
@@ -59,7 +60,7 @@ extension S3Call {
                     [copied, time] record, view in
                     try await write.checkConditions(in: view)
                     let kept = record.attributes.filter {
-                        AttributeMerge.privateKeys.contains($0.key)
+                        AttributeKey.role(of: $0.key) == .provenance
                     }
                     record = PathRecord(time: time, attributes: copied.stored.merging(kept) { $1 })
                 }

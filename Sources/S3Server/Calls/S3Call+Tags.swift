@@ -2,6 +2,7 @@ import DatasetEditing
 import EditService
 import Hummingbird
 import IngestAPI
+import PathAttributes
 import Pinset
 import S3Protocol
 
@@ -27,7 +28,7 @@ extension S3Call {
         // Earlier versions cannot read an amendment, so they get the whole object again.
         let amends = try await store.driver.read { $0.clusterVersion >= 5 }
         let changes = self.changes(to: object, amends: amends) { record, _ in
-            record.attributes[PathRecord.tagsKey] = tags.stored
+            record.attributes[attribute: .tags] = tags.stored
         }
         let importer = try await importer(for: target)
         if amends || object.file == nil {
