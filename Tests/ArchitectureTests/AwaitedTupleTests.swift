@@ -8,7 +8,7 @@ struct AwaitedTupleTests {
         "group.addTask { (index, await load(index)) }",
         "Part(new: (cid: cid, node: try await read()))",
         "let (a, b) = (try await x(), try await y())",
-        "f {\n(\nA(b: 1),\ng(try await h())\n)\n}",
+        "f { ( A(b: 1), g(try await h()) ) }",
         "return (\")\", await x())",
     ])
     func anAwaitInALaterElementIsFound(source: String) {
