@@ -22,6 +22,9 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The rotation starts with the checks that the latest 20 commits changed.
+          fetch-depth: 21
       - name: Install the tools that the setup needs
         run: |
           apt-get update -q

@@ -18,24 +18,29 @@ class Check:
     timeout: float = TIMEOUT_SECONDS['default']
     has_reduced_form: bool = False
     is_reduced: bool = False
+    needs_release_build: bool = False
 
     @property
     def name(self):
         return self.function.__name__
 
 
-def mark(tier='default', *, exclusive=False, reduced=False, timeout=None):
+def mark(tier='default', *, exclusive=False, reduced=False, release_build=False, timeout=None):
     """Sets the tier of a check and its timeout in seconds. A check without a mark is in the default tier.
 
     exclusive: The check measures time or uses every core, so nothing may run beside it.
     reduced: The ci tier also runs this check of the full tier, with `bench.is_reduced` set. In that form it shares
         the machine with others, uses the test timers, and must not assert an upper bound on time.
+    release_build: CI's rotation omits the check, because it needs optimized programs or would take most of the time.
+        So does every exclusive check of the full tier, whose bounds on time are for those programs.
     """
     if tier not in TIERS:
         raise ValueError(f'unknown tier {tier!r}; use one of {TIERS}')
 
     def decorate(function):
-        function.check = Check(function, tier, exclusive, timeout or TIMEOUT_SECONDS[tier], has_reduced_form=reduced)
+        function.check = Check(
+            function, tier, exclusive, timeout or TIMEOUT_SECONDS[tier], has_reduced_form=reduced,
+            needs_release_build=release_build or exclusive and tier == 'full')
         return function
     return decorate
 

@@ -18,6 +18,7 @@ INDEX_START = re.compile(
     rb'..?\x01\x55\x12\x20.{32}\x00{6}(\x00\x00ingidx|[\x10\x20\x30\x40\x50\x60\x70]\x00)', re.DOTALL)
 # Long enough for an overloaded machine and a debug build.
 START_SECONDS = STOP_SECONDS = SETTLE_SECONDS = 90
+SHORTEST_POLL_SECONDS = 0.02
 # Nobody sends them: they come of what the process itself did.
 CRASHES = {signal.SIGILL, signal.SIGTRAP, signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGSEGV}
 
@@ -34,19 +35,24 @@ class CheckSkipped(Exception):
     """A check cannot run here; the message says why."""
 
 
+class InputMissing(CheckSkipped):
+    """A check needs optional files from outside the repository. Unlike other skips, this one passes in CI."""
+
+
 def expect(condition, message, *values):
     if not condition:
         raise CheckFailed(message % values if values else message)
 
 
-def eventually(condition, message):
-    """Waits until `condition()` is true. Removal of files follows the answer, and no answer tells its end."""
+def eventually(condition, message, *, is_transient=False):
+    """Waits until `condition()` is true, with growing pauses unless it may be true only for a moment."""
     start = time.monotonic()
+    longest_pause = SHORTEST_POLL_SECONDS if is_transient else Daemon.longest_poll_seconds
     while not (outcome := condition()):
         if (waited := time.monotonic() - start) >= SETTLE_SECONDS:
             raise TookTooLong('after %d seconds: %s' % (SETTLE_SECONDS, message))
         # Frequent requests would take the processor from the work that is awaited.
-        time.sleep(min(max(0.02, waited / 5), Daemon.longest_poll_seconds))
+        time.sleep(min(max(SHORTEST_POLL_SECONDS, waited / 5), longest_pause))
     return outcome
 
 
@@ -96,8 +102,8 @@ class Daemon:
     prefix = ()
     # Environment variables for the `timers` settings. The scheduler sets them for each check.
     timers = {}
-    # The longest pause between two attempts of `eventually`. A check that awaits no transient state may raise it.
-    longest_poll_seconds = 0.02
+    # The longest pause between two attempts of `eventually`. A long check may raise it.
+    longest_poll_seconds = 0.25
 
     def __init__(self, program, directory, arguments=(), environment=None, headers=(), tls=None):
         self.program, self.directory = str(program), pathlib.Path(directory)

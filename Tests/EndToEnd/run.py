@@ -3,11 +3,13 @@
 
   run.py                                        the default tier, with the release build
   run.py --tier ci                              also the checks that need root or third-party programs
+  run.py --deadline 600                         CI's core, then other checks of any tier until 600 s have passed
   run.py --only 'kill|checks_space' --bin DIR   matching checks of any tier, with other binaries
   run.py --tier ci --only any_two_of_six        the reduced form of a check of the full tier
   run.py --only a_kill --kills 200 --seed 7     more rounds and a fixed seed
 
-Exits with 1 if a check fails or none matches. If CI is set, a skipped check also counts as a failure.
+Exits with 1 if a check fails or none matches. If CI is set, a skipped check also counts as a failure, unless it
+lacks only optional input: the external fixtures or the programs of a release.
 """
 import argparse
 import collections
@@ -15,16 +17,19 @@ import contextlib
 import os
 import pathlib
 import re
+import shlex
 import signal
 import subprocess
 import sys
 import time
 
 import catalog
-from scheduler import FAILED, PASSED, SKIPPED, run_checks
+import selection
+from scheduler import FAILED, LEFT_OUT, NO_INPUT, PASSED, SKIPPED, run_checks
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 BUILD = REPOSITORY / '.build'
+SLOWEST_COUNT = 20
 # Option: (type, default, default with --tier full, help).
 WORKLOADS = {
     'kills': (int, 6, 30, 'rounds of the SIGKILL checks'),
@@ -45,6 +50,7 @@ def read_options():
     add, path = parser.add_argument, lambda text: pathlib.Path(text).absolute()
     add('--tier', choices=catalog.TIERS, help='run this tier and the lower ones')
     add('--only', default='', metavar='REGEX', help='select checks by function, module or folder name')
+    add('--deadline', type=float, metavar='SECONDS', help="run CI's core, and other checks until this time has passed")
     add('--list', action='store_true', help='list the selected checks with their tiers')
     add('--jobs', type=int, default=len(os.sched_getaffinity(0)) + 1, help='concurrent checks; default: cores + 1')
     add('--timeout', type=float, metavar='SECONDS', help='override the timeout of each check')
@@ -68,6 +74,9 @@ def read_options():
         re.compile(options.only)
     except re.error as error:
         parser.error(f'--only is not a regular expression: {error}')
+    if options.deadline is not None and options.tier not in (None, 'ci'):
+        parser.error('--deadline belongs to the ci tier')
+    options.has_full_workloads = options.tier == 'full'
     options.tier = options.tier or ('full' if options.only else 'default')
     options.daemon = options.daemon or options.bin / 'ingestd'
     options.cli = options.cli or options.bin / 'ingest-cli'
@@ -76,36 +85,84 @@ def read_options():
     return options
 
 
-def report(results, seed):
+def report(results, core, options):
     """Prints each result as it arrives and then a summary. Returns the exit status."""
-    start, names = time.monotonic(), collections.defaultdict(list)
+    start, found = time.monotonic(), collections.defaultdict(list)
+    unfinished = {check.name for check in core}
     for result in results:
-        names[result.outcome].append(result.name)
-        times = f'{result.seconds:6.1f} s {result.cpu_seconds:6.1f} s CPU'
-        print(f'{result.outcome:7} {times}  {result.name}{result.detail and ": " + result.detail}', flush=True)
-    if names[FAILED]:
-        print(f"To rerun the failed checks, add: --seed {seed} --only '{'|'.join(names[FAILED])}'")
-    counts = ', '.join(f'{len(names[outcome])} {outcome.lower()}' for outcome in (PASSED, FAILED, SKIPPED))
-    print(f'{counts} in {time.monotonic() - start:.0f} s')
-    return 1 if names[FAILED] or names[SKIPPED] and os.environ.get('CI') else 0
+        found[result.outcome].append(result)
+        if result.outcome != LEFT_OUT:
+            print(describe(result), flush=True)
+        if options.deadline is not None and unfinished == {result.name}:
+            report_core(time.monotonic() - start, options.deadline)
+        unfinished.discard(result.name)
+    report_times(found[PASSED] + found[FAILED])
+    if options.deadline is not None:
+        print(f'left out: {len(found[LEFT_OUT])} checks of the rotation did not fit before the deadline')
+    for result in found[FAILED]:
+        tier = 'ci' if any(check.name == result.name and check.is_reduced for check in core) else 'full'
+        print(f'To rerun: {rerun_command(result.name, tier, options)}')
+    skipped = found[SKIPPED] + found[NO_INPUT]
+    print(f'{len(found[PASSED])} passed, {len(found[FAILED])} failed, {len(skipped)} skipped')
+    return 1 if found[FAILED] or found[SKIPPED] and os.environ.get('CI') else 0
+
+
+def describe(result):
+    outcome = SKIPPED if result.outcome == NO_INPUT else result.outcome
+    times = f'{result.seconds:6.1f} s {result.cpu_seconds:6.1f} s CPU'
+    return f'{outcome:7} {times}  {result.name}{result.detail and ": " + result.detail}'
+
+
+def report_core(seconds, deadline):
+    if seconds > deadline:
+        print(f'warning: the core ended {seconds - deadline:.0f} s after the deadline, so no other check runs')
+    else:
+        print(f'the core ended {deadline - seconds:.0f} s before the deadline')
+
+
+def report_times(results):
+    seconds, cpu_seconds = sum(result.seconds for result in results), sum(result.cpu_seconds for result in results)
+    print(f'slowest of {len(results)} checks, which took {seconds:.0f} s and {cpu_seconds:.0f} s of CPU together:')
+    for result in sorted(results, key=lambda result: -result.seconds)[:SLOWEST_COUNT]:
+        print(f'  {result.seconds:6.1f} s {result.cpu_seconds:6.1f} s CPU  {result.name}')
+    print()
+
+
+def rerun_command(name, tier, options):
+    # `--tier full` would also select its larger workloads.
+    words = ['--tier', tier] if tier == 'ci' or options.has_full_workloads else []
+    words += ['--bin', os.path.relpath(options.bin, REPOSITORY), '--seed', str(options.seed), '--only', f'^{name}$']
+    return shlex.join(['Tests/EndToEnd/run.py', *words])
+
+
+def choose(options):
+    """The checks that always run, and those that fill the time until the deadline."""
+    checks = catalog.discover()
+    if options.deadline is None:
+        return catalog.select(checks, options.tier, options.only), []
+    rotation = selection.rotation(checks, options.seed, selection.recently_changed_modules())
+    return catalog.select(selection.core(checks), 'ci', options.only), catalog.select(rotation, 'full', options.only)
 
 
 def main():
     options = read_options()
-    checks = catalog.select(catalog.discover(), options.tier, options.only)
-    if not checks:
+    deadline = time.monotonic() + (options.deadline or 0)
+    checks, rotation = choose(options)
+    if not checks + rotation:
         sys.exit(f'no check up to the {options.tier} tier matches {options.only!r}; see --tier full --list')
     if options.list:
-        print('\n'.join(f'{check.tier:8}{check.name}{" (reduced)" * check.is_reduced}' for check in checks))
+        for check in checks + rotation:
+            print(f'{check.tier:8}{check.name}{" (reduced)" * check.is_reduced}{" (rotation)" * (check in rotation)}')
         return 0
     for program in options.daemon, options.cli:
         if not os.access(program, os.X_OK):
             sys.exit(f'{program} not found; run Scripts/build or pass --bin')
     for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
         signal.signal(number, lambda received, _: sys.exit(128 + received))
-    print(f'{len(checks)} checks, {options.jobs} at a time, daemon {options.daemon}, seed {options.seed}', flush=True)
-    with contextlib.closing(run_checks(checks, options)) as results:
-        return report(results, options.seed)
+    count = f'{len(checks)} checks' + (f' and up to {len(rotation)} of the rotation' if rotation else '')
+    print(f'{count}, {options.jobs} at a time, daemon {options.daemon}, seed {options.seed}', flush=True)
+    with contextlib.closing(run_checks(checks, options, rotation, deadline)) as results:
+        return report(results, checks, options)
 
 
 if __name__ == '__main__':

@@ -1,6 +1,7 @@
 """Runs checks concurrently, each in a process group of its own and under a timeout."""
 import contextlib
 import dataclasses
+import math
 import multiprocessing
 import multiprocessing.connection
 import os
@@ -11,11 +12,13 @@ import time
 import traceback
 
 from bench import EVIDENCE, Bench
-from daemon import CheckFailed, CheckSkipped, Daemon
+from daemon import CheckFailed, CheckSkipped, Daemon, InputMissing
 from standing import expect_standing, has_valid_state
 from wire import WireError
 
 PASSED, FAILED, SKIPPED = 'passed', 'FAILED', 'skipped'
+# Skipped for lack of optional input; and not finished before the deadline.
+NO_INPUT, LEFT_OUT = 'no input', 'left out'
 # Time that an interrupted check has to unmount disks and report before it is killed.
 CLEANUP_SECONDS = 20
 # Checks of the full tier keep the production timers.
@@ -36,18 +39,26 @@ class Result:
     cpu_seconds: float
 
 
-def run_checks(checks, options):
-    """Yields each result as it becomes available. Exclusive checks run last, one at a time."""
-    yield from _run([check for check in checks if not check.exclusive], options, options.jobs)
-    yield from _run([check for check in checks if check.exclusive], options, 1)
+def run_checks(checks, options, optional=(), deadline=math.inf):
+    """Yields each result as it becomes available. Exclusive checks run one at a time, after the other `checks`.
 
-
-def _run(pending, options, job_count):
+    The `optional` checks follow in their order, and are left out unless they end by `deadline`, a monotonic time.
+    """
+    pending = [(check, math.inf) for check in sorted(checks, key=lambda check: check.exclusive)]
+    pending += [(check, deadline) for check in optional]
     jobs = []
+
+    def can_start(check):
+        is_alone = check.exclusive or any(job.is_exclusive for job in jobs)
+        return len(jobs) < (1 if is_alone else options.jobs)
     try:
         while pending or jobs:
-            while pending and len(jobs) < job_count:
-                jobs.append(_Job(pending.pop(0), options))
+            while pending and can_start(pending[0][0]):
+                check, end = pending.pop(0)
+                if time.monotonic() < end:
+                    jobs.append(_Job(check, options, end))
+                else:
+                    yield Result(check.name, LEFT_OUT, '', 0, 0)
             multiprocessing.connection.wait([job.reports for job in jobs], timeout=0.2)
             for job in list(jobs):
                 if result := job.poll():
@@ -63,8 +74,10 @@ def _run(pending, options, job_count):
 
 
 class _Job:
-    def __init__(self, check, options):
+    def __init__(self, check, options, deadline):
         self._name, self._keep = check.name, options.keep
+        self.is_exclusive = check.exclusive
+        self._deadline = deadline
         self._timeout, self._is_interrupted = options.timeout or check.timeout, False
         self._directory = tempfile.mkdtemp(prefix='ingestd-end-to-end-', dir=options.directory)
         self.reports, writer = multiprocessing.Pipe(duplex=False)
@@ -78,18 +91,21 @@ class _Job:
     def poll(self):
         """The result, or None while the check is running."""
         seconds = time.monotonic() - self._start
+        allowed = min(self._timeout, self._deadline - self._start)
         if self.reports.poll():
             try:
                 outcome, detail, cpu_seconds = self.reports.recv()
             except EOFError:
                 outcome, detail, cpu_seconds = FAILED, 'the check exited without a result', 0
-        elif seconds > self._timeout + CLEANUP_SECONDS:
+        elif seconds > allowed + CLEANUP_SECONDS:
             outcome, detail, cpu_seconds = FAILED, 'the check did not stop and was killed', 0
         else:
-            if seconds > self._timeout:
+            if seconds > allowed:
                 self.interrupt()
             return None
-        if self._is_interrupted:
+        if self._is_interrupted and allowed < self._timeout:
+            outcome, detail = LEFT_OUT, ''
+        elif self._is_interrupted:
             outcome, detail = FAILED, f'timed out after {self._timeout:g} s\n{detail}'
         return Result(self._name, outcome, detail.rstrip(), seconds, cpu_seconds)
 
@@ -127,6 +143,8 @@ def _perform(check, bench):
         bench.end()
         expect_standing(check.function, bench)
         return PASSED, bench.note
+    except InputMissing as reason:
+        return NO_INPUT, str(reason)
     except CheckSkipped as reason:
         return SKIPPED, str(reason)
     except (CheckFailed, WireError) as failure:

@@ -26,7 +26,7 @@ def commit_sources(repository):
         run('git', '-c', 'user.name=test', '-c', 'user.email=test@example.org', *words, cwd=repository)
 
 
-@mark('full')
+@mark('full', release_build=True)
 def an_outside_package_hashes_uploads_edits_and_downloads_a_directory(bench):
     repository, package, tree = (bench.directory / name for name in ('ingestd', 'example', 'dataset'))
     commit_sources(repository)

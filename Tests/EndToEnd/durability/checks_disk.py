@@ -593,7 +593,7 @@ def a_fault_of_the_disk_of_a_peer_that_gets_copies_loses_none_that_it_signed_for
         len(chosen), len(cases), len(points), tries, len(missed), acknowledged)
 
 
-@mark('full')
+@mark('full', release_build=True)
 def a_release_build_has_no_seam(bench):
     """Nor any of the mistakes that peers make on purpose when a cluster is simulated."""
     simulation = bench.options.debug_daemon.with_name('ClusterSimulation')

@@ -124,7 +124,7 @@ def an_ageing_installation_agrees_with_its_model(bench):
 
 
 @expects_errors(CORRUPTION, DISK_FAULTS)
-@mark('full', timeout=3600)
+@mark('full', release_build=True, timeout=3600)
 def an_installation_of_the_previous_release_is_upgraded_and_ages(bench):
     if released_version() < 4:
         raise CheckSkipped('INGEST_RELEASED_BIN has a release without disks')

@@ -165,7 +165,7 @@ def the_import_examples_of_the_guide_run(bench):
         expect(output.endswith('cover1,2shared'), 'unexpected output: %s', output)
 
 
-@mark('full')
+@mark('full', release_build=True)
 def a_second_import_of_100000_objects_fetches_none(bench):
     files = {f'd{number % 100}/f{number}': b'%d' % number for number in range(100_000)}
     with Source(files, page_size=1000) as source, bench.daemon(

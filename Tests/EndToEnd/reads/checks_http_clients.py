@@ -62,7 +62,7 @@ def clients_that_send_before_reading_get_the_root_or_the_error(bench):
         daemon.expect_empty()
 
 
-@mark('full', timeout=900)
+@mark('full', release_build=True, timeout=900)
 def python_requests_uploads_100000_files_in_one_form(bench):
     count = 100_000
     python = packages.install('requests==2.34.2')

@@ -1,0 +1,40 @@
+"""Orders the checks of a run that has a deadline: a core that always runs, and a rotation for the remaining time."""
+import pathlib
+import random
+import re
+import subprocess
+
+import catalog
+
+REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
+RECENT_COMMITS = 20
+
+
+def guarantees():
+    """{heading: names of its checks} of the lists in CONTRIBUTING.md."""
+    text = (REPOSITORY / 'CONTRIBUTING.md').read_text().partition('\n## Checks of the guarantees\n')[2]
+    sections = [section.partition('\n') for section in text.partition('\n## ')[0].split('\n### ')[1:]]
+    return {heading: set(re.findall(r'(?m)^- `(\w+)`', body)) for heading, _, body in sections}
+
+
+def core(checks):
+    """The default tier, the reduced forms, and the ci tier's checks of guarantees."""
+    listed = set().union(*guarantees().values())
+    return [
+        check for check in catalog.select(checks, 'ci', '')
+        if check.tier == 'default' or check.is_reduced or check.name in listed]
+
+
+def rotation(checks, seed, changed_modules):
+    """The other checks that the debug build can run: those of changed modules first, and otherwise shuffled."""
+    in_core = {check.name for check in core(checks)}
+    others = [check for check in checks if check.name not in in_core and not check.needs_release_build]
+    random.Random(seed).shuffle(others)
+    return sorted(others, key=lambda check: check.function.__module__ not in changed_modules)
+
+
+def recently_changed_modules():
+    """The modules that the latest commits changed. A copy of the sources without a history has none."""
+    command = ['git', 'log', f'--max-count={RECENT_COMMITS}', '--format=', '--name-only', '--relative=Tests/EndToEnd']
+    done = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True, check=False)
+    return {path.removesuffix('.py').replace('/', '.') for path in done.stdout.splitlines()}
