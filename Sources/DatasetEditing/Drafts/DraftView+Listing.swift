@@ -87,6 +87,7 @@ private struct KeyRange {
     /// The directory that contains all keys; `nil` if no path has the prefix.
     var directoryNames: [[UInt8]]? {
         let parts = prefix.split(separator: .slash, omittingEmptySubsequences: false)
+        guard parts.count <= ImportPath.maximumDepth + 1 else { return nil }
         let names = parts.dropLast().map(Array.init)
         return names.allSatisfy(DirectoryEntry.isPathComponent) ? names : nil
     }

@@ -26,9 +26,12 @@ struct KeyCursor {
                 rest[..<(rest.firstIndex(of: .slash).map { $0 + 1 } ?? rest.endIndex)])
             rest = rest.dropFirst(bound.count)
             var level = Level(children: ChildCursor(directory, from: bound, counter: counter))
-            for end in bound.indices where bound[end] <= .slash {
+            // A client chooses the bound, and each candidate costs a lookup.
+            let ends = bound.indices.prefix(ImportPath.maximumNameByteCount + 1)
+            for end in ends where bound[end] <= .slash {
                 let name = Array(bound[..<end])
-                guard DirectoryEntry.isPathComponent(name) else { continue }
+                // The bound has no slash or NUL before its end, so only a short name can be invalid.
+                guard end > 2 || DirectoryEntry.isPathComponent(name) else { continue }
                 let node = try await directory.child(name)
                 if let entry = try await node.resolve(), entry.kind == .directory {
                     level.waiting.append(ChildCursor.Child(node: node, entry: entry))

@@ -51,7 +51,7 @@ extension PinsetState {
         let splits = Self.splits(of: reference, allowingPath: allowingPath)
         // Text that is no CID is a name.
         if let first = splits.first, let cid = try? CID(first.head) {
-            return [Resolution(root: cid, path: first.path)]
+            return [Resolution(root: cid, path: first.pathText)]
         }
         var readings = splits.compactMap { reading($0, owner: owner, for: token, in: scope) }
         let caller = token?.owner
@@ -118,7 +118,7 @@ extension PinsetState {
     /// An exact name wins over the same owner's `NAME@VERSION`, unless that version is locked. It
     /// competes with another owner's.
     private func reading(
-        _ split: (head: String, path: String), owner: String?, for token: TokenRecord?,
+        _ split: Split, owner: String?, for token: TokenRecord?,
         in scope: VersionScope
     ) -> Reading? {
         func make(_ name: String, _ selector: VersionSelector?) -> Reading? {
@@ -128,7 +128,8 @@ extension PinsetState {
                     && token?.maySee(name: name, owner: $0) != false
             }
             return owners.isEmpty
-                ? nil : Reading(name: name, selector: selector, path: split.path, owners: owners)
+                ? nil
+                : Reading(name: name, selector: selector, path: split.pathText, owners: owners)
         }
         var readings = [make(split.head, nil)]
         let bytes = split.head.utf8
@@ -173,20 +174,27 @@ extension PinsetState {
         }.map(\.owner)
     }
 
+    private struct Split {
+        let head: String
+        /// Is copied only for the few heads that name something.
+        let path: ArraySlice<UInt8>
+
+        var pathText: String { String(decoding: path, as: UTF8.self) }
+    }
+
     /// The ways to split a reference at a slash, shortest head first.
     private static func splits(
         of reference: String, allowingPath: Bool
-    ) -> [(head: String, path: String)] {
-        guard allowingPath else { return [(reference, "")] }
+    ) -> [Split] {
+        guard allowingPath else { return [Split(head: reference, path: [])] }
         let bytes = Array(reference.utf8)
         // Only a CID can be longer than a name with a tag.
         let limit = nameByteLimit + 1 + VersionTag.byteLimit
         let ends = bytes.indices.filter { bytes[$0] == UInt8(ascii: "/") } + [bytes.count]
         return ends.filter { $0 <= limit || $0 == ends[0] }.map { end in
-            (
-                String(decoding: bytes[..<end], as: UTF8.self),
-                String(decoding: bytes[end...].dropFirst(), as: UTF8.self)
-            )
+            Split(
+                head: String(decoding: bytes[..<end], as: UTF8.self),
+                path: bytes[end...].dropFirst())
         }
     }
 

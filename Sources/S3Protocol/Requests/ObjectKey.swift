@@ -50,7 +50,12 @@ package enum BucketName {
         halves(of: bucket, around: "_draft_")
     }
 
+    /// Above the longest dataset name with a separator and a tag.
+    private static let readingByteLimit = 1300
+
+    /// Each reading copies the name, so one that is too long for any dataset has none.
     private static func halves(of bucket: String, around separator: String) -> [(String, String)] {
+        guard bucket.utf8.count <= readingByteLimit else { return [] }
         let (bytes, count) = (Array(bucket.utf8), separator.utf8.count)
         return bytes.indices.dropFirst().dropLast(count).reversed()
             .filter { bytes[$0...].starts(with: separator.utf8) }
