@@ -4,7 +4,7 @@ import Pinset
 import UploadService
 
 /// Applies changes of tokens: registers the owners in the token file, and aborts the requests,
-/// fetches and open uploads that revoked tokens have on this peer.
+/// fetches and open uploads that revoked tokens have on this peer, and their uploads that wait.
 struct RevocationWorker: BackgroundWorker {
     private static let interval = Duration.seconds(2)
 
@@ -29,6 +29,7 @@ struct RevocationWorker: BackgroundWorker {
         guard !access.owners.fileTokens.isEmpty else { return }
         try await cancelFetches()
         try await abortUploads()
+        try await discardWaitingUploads()
         try await registerOwners()
     }
 
@@ -70,6 +71,25 @@ struct RevocationWorker: BackgroundWorker {
             } catch {
                 // Closing its connection may have aborted it already.
                 if try await maker.record(of: upload.id)?.isOpen == true { throw error }
+            }
+        }
+    }
+
+    /// Their coordinators cannot, so every peer tries.
+    private func discardWaitingUploads() async throws {
+        for upload in try await maker.peer.driver.read({ $0.waitingUploads }) {
+            let options = upload.options
+            guard let owner = options.owner, try await access.owners.knowsAllTokens(of: owner),
+                let cause = try await revocation(
+                    author: options.request?.author, owner: owner, name: options.name)
+            else { continue }
+            do {
+                if try await maker.discardIfWaiting(upload.id, reason: "\(cause)") {
+                    monitor.recordSuccess()
+                }
+            } catch let refused as CommandRefused {
+                // Another peer was faster.
+                guard case .uploadEnded = refused.refusal else { throw refused }
             }
         }
     }

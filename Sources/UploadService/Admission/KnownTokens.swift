@@ -45,6 +45,14 @@ struct KnownTokens {
         return limits.compactMap(\.self).min()
     }
 
+    /// Whether no other peer's token file can have a token of the owner that this peer lacks.
+    func hasAllTokens(of recordedOwner: String) -> Bool {
+        let owner = state.currentOwner(recordedOwner)
+        return (state.owner(owner)?.tokens ?? [owner]).allSatisfy { id in
+            state.token(id: id) != nil || file.contains { $0.id == id }
+        }
+    }
+
     private func fileTokens(of owner: String) -> [TokenRecord] {
         file.filter { self.owner(ofFileToken: $0) == owner }
     }

@@ -60,6 +60,11 @@ package struct Owners: Sendable {
         try await read { $0.unrevokedToken(id: id) == nil }
     }
 
+    /// Whether this peer can judge the owner's work on other peers, whose token files may differ.
+    package func knowsAllTokens(of owner: String) async throws -> Bool {
+        try await read { $0.hasAllTokens(of: owner) }
+    }
+
     /// The owner, if the work of this author is limited to its `Share`. That of an admin is not.
     package func shareHolder(_ owner: String?, author: String? = nil) async throws -> String? {
         guard hasAccessControl, let owner else { return nil }
