@@ -7,6 +7,7 @@ import IngestAPI
 import Multiformats
 import NIOCore
 import NIOHTTP1
+import NIOSSL
 import PeerRuntime
 import PeerTransport
 import Pinset
@@ -100,7 +101,8 @@ struct Problem: Error, Sendable {
             self.init(
                 .bodyCut,
                 "the request's body ended early or is not valid HTTP (\(error)); send it again")
-        case is NIOCore.IOError, is ChannelError:
+        case is NIOCore.IOError, is ChannelError, NIOSSLError.uncleanShutdown,
+            NIOSSLError.shutdownFailed, is BoringSSLError:
             self.init(
                 .bodyCut,
                 "the connection broke before the request was complete (\(error)); send it again")
