@@ -46,12 +46,15 @@ package struct UploadStatus: Equatable, Sendable, Codable {
     package var dataset: AddedVersion?
     /// Set while its root is spread over fewer hosts or zones than usual.
     package var warning: String?
+    /// Whether the version or plain pin that it has made is still live.
+    package var isPinned: Bool?
     /// Why it was aborted.
     package var error: ErrorDocument?
 
     private enum CodingKeys: String, CodingKey {
         case id, state, name, owner, coordinator, opened, offset, received, length, root, error
         case dataset, warning, waiting
+        case isPinned = "pinned"
         case sealedBytes = "sealed_bytes"
         case continuedBy = "continued_by"
         case shardsSealed = "shards_sealed"

@@ -261,8 +261,8 @@ package struct SourceUpload: Sendable {
             let result = try await context.progress.showing(
                 work.meter, totalByteCount: body.byteCount.map { Int($0) }
             ) {
-                // A peer that has failed may have committed the request.
-                let key = isRepeatable && client.hasSeveralAddresses ? work.key : nil
+                // An attempt whose response is lost may have been committed.
+                let key = isRepeatable ? work.key : nil
                 let send = {
                     try await client.add(
                         parameters, contentType: work.contentType, byteCount: body.byteCount,
@@ -426,10 +426,12 @@ package struct SourceUpload: Sendable {
             var retries = context.retries
             switch try await retries.run({ try await client.position(of: saved.upload) }) {
             case .complete(let root):
-                // Who stored it may have removed it since, which a token that is only for adding does not learn.
-                do {
-                    _ = try await retries.run { try await client.allocation(root, owner: nil) }
-                } catch ClientError.refused(let document) where document.status == 403 {}
+                guard try await retries.run({ try await isStored(root, by: saved.upload) }) else {
+                    context.notify(
+                        "starting over because the result of upload \(saved.upload) has been "
+                            + "removed or replaced")
+                    return nil
+                }
                 context.notify("upload \(saved.upload) is complete")
             case .stranded: break
             case .open(let offset):

@@ -25,6 +25,7 @@ extension UploadStatus {
                 since: WallTime(milliseconds: since), until: end,
                 note: note(until: end, isFenced: record.isFenced))
         }
+        isPinned = record.result.map { state.claim($0.claim)?.isLive == true }
         switch record.coordinatorPhase {
         case .open: break
         case .completed: self.state = .committed
