@@ -64,6 +64,7 @@ struct CompareMessage: Encodable {
     var result = "EQUAL"
     var createRevision: String?
     var modRevision: String?
+    var lease: String?
     var value: Data?
 
     init(_ condition: EtcdCondition) {
@@ -72,6 +73,10 @@ struct CompareMessage: Encodable {
             (self.key, target, createRevision) = (Data(key), "CREATE", "0")
         case .isUnchanged(let key, let revision):
             (self.key, target, modRevision) = (Data(key), "MOD", String(revision))
+        case .hasLease(let key, let id):
+            self.key = Data(key)
+            target = "LEASE"
+            lease = String(id)
         case .holds(let key, let value):
             (self.key, target, self.value) = (Data(key), "VALUE", Data(value))
         }

@@ -69,6 +69,8 @@ package enum EtcdCondition: Sendable {
     case isAbsent([UInt8])
     /// The key was changed last by this revision; 0 for a key that is not there.
     case isUnchanged([UInt8], since: UInt64)
+    /// The key is attached to this lease. An absent key has the lease 0.
+    case hasLease([UInt8], UInt64)
     case holds([UInt8], value: [UInt8])
 }
 

@@ -79,6 +79,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
     /// An operator has said that nothing is to change.
     case readOnly = "read-only"
     case shuttingDown = "shutting-down"
+    case shardUnreadable = "shard-unreadable"
     case noSpace = "no-space"
 
     /// The HTTP status.
@@ -109,7 +110,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .tooManyUploads, .tooManyRequests: 429
         case .internalError: 500
         case .notImplemented, .erasureUnavailable, .compressionUnavailable: 501
-        case .unavailable, .readOnly, .shuttingDown: 503
+        case .unavailable, .readOnly, .shuttingDown, .shardUnreadable: 503
         case .noSpace: 507
         }
     }
@@ -195,6 +196,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .unavailable: "The service is not available"
         case .readOnly: "The cluster is read-only"
         case .shuttingDown: "The service is stopping"
+        case .shardUnreadable: "Disks failed during the upload"
         case .noSpace: "Not enough space"
         }
     }

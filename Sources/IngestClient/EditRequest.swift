@@ -5,6 +5,8 @@ import IngestAPI
 package struct EditRequest: Sendable {
     package var owner: String?
     package var draft: String?
+    /// Gets the name of the draft that a commit without `draft` has taken.
+    package var onDraftSelected: @Sendable (String) -> Void = { _ in }
     package var isDryRun = false
     /// See `EditParameters.skipsLost`.
     package var skipsLost = false
@@ -61,7 +63,7 @@ package struct EditRequest: Sendable {
         async throws -> EditDocument
     {
         do {
-            return try await send(.commit, dataset, client)
+            return try await commitCurrentDraft(of: dataset, client)
         } catch let error as ClientError where error.errorCode == .draftNotFound && !requiresDraft {
             var retries = retries
             let newest = try await retries.run {
@@ -74,11 +76,34 @@ package struct EditRequest: Sendable {
         }
     }
 
-    private func send(
-        _ operation: EditParameters.Operation, _ name: String, _ client: ServiceClient
-    )
-        async throws -> EditDocument
+    /// Each request names the draft that was seen, so a delayed one cannot commit a later draft.
+    private func commitCurrentDraft(of dataset: String, _ client: ServiceClient) async throws
+        -> EditDocument
     {
+        let address = DatasetAddress(dataset, owner: owner)
+        var retries = retries
+        var request = self
+        var seen = try await retries.run { try await client.selectDraft(draft, of: address) }
+        while true {
+            request.draft = seen.name
+            do {
+                let edit = try await request.send(.commit, dataset, expecting: seen.id, client)
+                if draft == nil, let name = seen.name { onDraftSelected(name) }
+                return edit
+            } catch let error as ClientError where error.errorCode == .draftNotFound {
+                // A concurrent commit leaves the later writes, which may be the caller's.
+                let name = seen.name
+                let now = try await retries.run { try await client.selectDraft(name, of: address) }
+                guard let id = now.id, id != 0, id != seen.id else { throw error }
+                seen = now
+            }
+        }
+    }
+
+    private func send(
+        _ operation: EditParameters.Operation, _ name: String, expecting draftID: Int? = nil,
+        _ client: ServiceClient
+    ) async throws -> EditDocument {
         var parameters = EditParameters(operation, name: name)
         parameters.owner = owner
         parameters.draft = draft
@@ -90,7 +115,9 @@ package struct EditRequest: Sendable {
         let key = "\(UInt64.random(in: 0...UInt64.max))-\(UInt64.random(in: 0...UInt64.max))"
         var retries = retries
         do {
-            return try await retries.run { try await client.edit(parameters, key: key) }
+            return try await retries.run {
+                try await client.edit(parameters, key: key, expecting: draftID)
+            }
         } catch let error as ClientError where error.errorCode == .typeConflict {
             switch operation {
             case .move(_, let to) where !to.endsInSlash, .copy(_, _, let to) where !to.endsInSlash:

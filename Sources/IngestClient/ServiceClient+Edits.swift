@@ -26,8 +26,11 @@ extension ServiceClient {
     }
 
     /// - Parameter key: Requests with the same key and parameters are applied at most once.
-    func edit(_ parameters: EditParameters, key: String) async throws -> EditDocument {
+    func edit(_ parameters: EditParameters, key: String, expecting draft: Int? = nil) async throws
+        -> EditDocument
+    {
         var request = request(.POST, parameters.operation.kind.route, parameters.queryItems)
+            .expecting(draft)
         request.headers.replaceOrAdd(name: "Idempotency-Key", value: key)
         return try decoded(try await call(request).bytes)
     }
@@ -51,12 +54,34 @@ extension ServiceClient {
         } while next != nil
     }
 
-    /// - Parameter draft: `nil` means the only draft.
+    /// The draft that a commit or a discard would take now, and the `If-Match` for that request.
+    ///
+    /// - Parameter name: `nil` means the default draft.
+    func selectDraft(_ name: String?, of dataset: DatasetAddress) async throws -> (
+        name: String?, id: Int?
+    ) {
+        // Internal drafts are not listed.
+        if name?.hasPrefix(".") == true { return (name, nil) }
+        do {
+            let all = try await drafts(of: dataset.name, owner: dataset.owner)
+            let found = all.first {
+                name == nil ? $0.isDefault ?? (all.count == 1) : $0.name == name
+            }
+            guard let found else { return (name, 0) }
+            return (found.name, found.id)
+        } catch ClientError.refused(let document) where document.status < 500 {
+            // The request that follows reports the cause.
+            return (name, document.status == 404 ? 0 : nil)
+        }
+    }
+
+    /// - Parameter draft: `nil` means the default draft.
     package func discardDraft(_ draft: String?, of dataset: DatasetAddress) async throws
         -> DraftDocument
     {
-        let request = request(.DELETE, APIPath.drafts, Self.items(draft, of: dataset))
-        return try decoded(try await call(request).bytes)
+        let seen = try await selectDraft(draft, of: dataset)
+        let request = request(.DELETE, APIPath.drafts, Self.items(seen.name, of: dataset))
+        return try decoded(try await call(request.expecting(seen.id)).bytes)
     }
 
     static func items(_ draft: String?, of dataset: DatasetAddress) -> [QueryItem] {

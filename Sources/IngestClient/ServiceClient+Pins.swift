@@ -1,4 +1,5 @@
 import IngestAPI
+import Multiformats
 import NIOHTTP1
 
 /// Calls on pins. A root is a CID or a reference; `owner` selects among the owners of a name.
@@ -41,10 +42,27 @@ extension ServiceClient {
     ) async throws -> (pin: PinDocument, claimCount: Int) {
         let path =
             try sparesLive ? APIPath.removedPin(of: Self.component(root)) : Self.pinPath(root)
+        let seen = try await versionNumber(
+            of: root, owner: owner, in: duration == nil ? .any : .pinned)
         let (bytes, headers) = try await removing(keepingFor: duration) {
-            try await call(request(.DELETE, path, $0 + Self.items(["owner": owner])))
+            try await call(
+                request(.DELETE, path, $0 + Self.items(["owner": owner])).expecting(seen))
         }
         return (try decoded(bytes), headers.first(name: "X-Pin-Claims").flatMap { Int($0) } ?? 1)
+    }
+
+    /// What a reference means now, so that a delayed request cannot take a later meaning.
+    private func versionNumber(of root: String, owner: String?, in scope: ReferenceScope)
+        async throws -> Int?
+    {
+        // Text that is not a CID is a name.
+        guard (try? CID(root)) == nil else { return nil }
+        do {
+            return try await resolve(root, owner: owner, in: scope).version
+        } catch ClientError.refused(let document) where document.status < 500 {
+            // The removal reports the cause, with its released code.
+            return document.status == 404 ? 0 : nil
+        }
     }
 
     /// Every version and plain pin with a root, including removed ones; `nil` if the daemon

@@ -241,6 +241,13 @@ package final class ServiceClient: Sendable {
 }
 
 extension HTTPClientRequest {
+    /// Names the version or draft that the client has seen. 0 means that it has seen none.
+    func expecting(_ number: Int?) -> HTTPClientRequest {
+        var request = self
+        if let number { request.headers.replaceOrAdd(name: "If-Match", value: "\"\(number)\"") }
+        return request
+    }
+
     /// Whether it changes nothing, or has a key that every peer honours.
     fileprivate var isIdempotent: Bool {
         method == .GET || method == .HEAD || headers.contains(name: "Idempotency-Key")

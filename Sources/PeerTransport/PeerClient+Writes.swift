@@ -14,7 +14,7 @@ extension PeerClient {
     }
 
     /// How long the sender of a forwarded write waits for the response.
-    package static let writeTimeout = Duration.seconds(30)
+    private static let writeTimeout = Duration.seconds(30)
 
     /// Sends a forwarded write. The peer answers with 200 once it has begun to store it.
     package func deliver(write message: ByteBuffer, minimumIndex: LogIndex, to peer: PeerRecord)

@@ -36,6 +36,7 @@ package final class PeerClient: PeerNetwork {
     private let workers: WorkerPool
     private let lines = Mutex<[PeerID: Line]>([:])
     private let silent = Mutex(SilentPeers())
+    private let connections = PeerConnections()
     private let connectTimeout: TimeAmount
 
     package init(credentials: PeerCredentials, workers: WorkerPool, timers: Timers = Timers()) {
@@ -53,6 +54,8 @@ package final class PeerClient: PeerNetwork {
     package func isSilent(_ peer: PeerID) -> Bool {
         silent.withLock { $0.contains(peer, at: .now) }
     }
+
+    package func endCalls(to peer: PeerID) { connections.fail(peer) }
 
     package func send<Body: AsyncSequence & Sendable>(
         _ transfer: ShardTransfer, body: Body, to peer: PeerRecord
@@ -326,8 +329,9 @@ package final class PeerClient: PeerNetwork {
             // the peer did not answer.
             settings.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 4096
             settings.connectionPool.retryConnectionEstablishment = false
-            settings.http1_1ConnectionDebugInitializer = { channel in
-                ServerIdentityCheck.expect(peer, on: channel).flatMap {
+            settings.http1_1ConnectionDebugInitializer = { [connections] channel in
+                connections.insert(channel, to: peer)
+                return ServerIdentityCheck.expect(peer, on: channel).flatMap {
                     ConnectionSilence.notice(on: channel)
                 }.flatMap {
                     FlushCoalescer.add(to: channel)

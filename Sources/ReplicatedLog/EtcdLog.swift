@@ -230,13 +230,20 @@ package final class EtcdLog: ClusterLog {
         let isOwn = self.known.withLock { $0?.generation }.map {
             EtcdCondition.holds(keys.generation, value: $0)
         }
+        let isLeased = proposal.condition.map {
+            EtcdCondition.hasLease(keys.life(of: $0.peer), $0.lease)
+        }
         let result = try await client.transact(
-            if: [.isAbsent(key)] + [isOwn].compactMap(\.self),
+            if: [.isAbsent(key)] + [isOwn, isLeased].compactMap(\.self),
             then: [.put(key, value: EtcdLogKeys.value(of: proposal)), .put(keys.head, value: [])],
-            otherwise: [.range(EtcdRange(.one(key)))],
+            otherwise: [.range(EtcdRange(.one(key))), .range(EtcdRange(.one(keys.generation)))],
             timeout: limits.answerTimeout)
         let known = result.ranges.first??.keyValues.first
         guard result.isDone || known != nil else {
+            let generation = result.ranges.last??.keyValues.first?.value
+            if isLeased != nil, generation == self.known.withLock({ $0?.generation }) {
+                throw LogError.refused(proposal.requestID, .leaseChanged)
+            }
             throw EtcdError.unreachable(cause: "the etcd member holds a different log history")
         }
         let index = head.index(of: known?.createRevision ?? result.revision)

@@ -251,7 +251,7 @@ extension PinsetDriver {
     /// - Throws: `refused` or `closed` when the command is certainly not in the log,
     ///   `unknownOutcome` when it may be, also when the calling task is cancelled.
     package nonisolated func append(
-        _ command: Command, as requestID: RequestID
+        _ command: Command, as requestID: RequestID, if condition: LeaseCondition? = nil
     ) async throws(LogError) -> Outcome {
         let command = attributing(command)
         let bytes = command.encoded
@@ -264,8 +264,17 @@ extension PinsetDriver {
         defer { pending.leave(place, of: requestID) }
         let start = ContinuousClock.now
         defer { Self.commitLatency.recordSeconds(start.duration(to: .now) / .seconds(1)) }
-        let known = try await log.propose(
-            Proposal(requestID: requestID, time: clock(), command: command, commandBytes: bytes))
+        var proposal = Proposal(
+            requestID: requestID, time: clock(), command: command, commandBytes: bytes)
+        proposal.condition = condition
+        let known: LogIndex?
+        do throws(LogError) {
+            known = try await log.propose(proposal)
+        } catch {
+            guard case .refused(_, .leaseChanged) = error else { throw error }
+            guard let outcome = try await earlierOutcome(of: requestID) else { throw error }
+            return outcome
+        }
         if let known {
             // Nobody tells of an entry again that was applied before this call began.
             try await waitUntilApplied(known)
@@ -273,6 +282,18 @@ extension PinsetDriver {
         }
         return try await place.value(
             ifCancelled: .unknownOutcome(requestID, cause: "the caller was cancelled"))
+    }
+
+    /// An earlier attempt may have been appended, and trimmed from the log since.
+    private nonisolated func earlierOutcome(of requestID: RequestID) async throws(LogError)
+        -> Outcome?
+    {
+        do throws(LogError) {
+            try await waitUntilApplied(log.newestIndex())
+        } catch {
+            throw .unknownOutcome(requestID, cause: "\(error)")
+        }
+        return await settledAnswer(to: requestID)
     }
 
     private nonisolated func attributing(_ command: Command) -> Command {

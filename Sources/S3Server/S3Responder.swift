@@ -71,7 +71,9 @@ package struct S3Responder: HTTPResponder {
             bucketURL: settings.origin(ofHost: authority) + addressed.path(of: []),
             served: record.served)
         if request.operation.isRead { return try await run(call, upload: upload) }
-        return try await record.actor.serve { try await run(call, upload: upload) }
+        return try await record.actor.serve(behind: services.admission.admit()) {
+            try await run(call, upload: upload)
+        }
     }
 
     /// - Returns: The digest of the token whose key signed the request; `nil` without tokens.

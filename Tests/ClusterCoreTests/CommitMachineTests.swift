@@ -19,7 +19,7 @@ struct CommitMachineTests {
                 expectedByteCount: expectedByteCount)
             var plan = CommitMachine.Plan(upload: id, options: options)
             plan.quotaByteCount = quotaByteCount
-            machine = CommitMachine(plan, gracePeriod: .zero)
+            machine = CommitMachine(plan)
             let storage = StorageID(high: 0, low: 1)
             apply(
                 .joinPeer(
@@ -75,7 +75,7 @@ struct CommitMachineTests {
     @Test func aResumedUploadRewritesAnUnacknowledgedShardInItsReservation() throws {
         var upload = try Upload()
         try upload.run(begin)
-        upload.machine = CommitMachine(upload.machine.plan, gracePeriod: .zero)
+        upload.machine = CommitMachine(upload.machine.plan)
         let actions = try upload.run(begin)
         #expect(actions == [.startWriter(number: 0, .replace)])
     }

@@ -38,7 +38,7 @@ struct SmallWriteTests {
         let options = UploadOptions(
             name: "", policy: try AllocationPolicy(.erasure(ErasureScheme(parsing: "2+1"))),
             shardLimitByteCount: 10 << 20, coordinator: peers[0], expectedByteCount: byteCount)
-        var machine = CommitMachine(.init(upload: .random(), options: options), gracePeriod: .zero)
+        var machine = CommitMachine(.init(upload: .random(), options: options))
         try run(.open, &machine)
         try run(.beginShard(storedByteCount: 0, isReplay: false), &machine)
         return machine

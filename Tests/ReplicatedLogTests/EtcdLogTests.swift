@@ -408,6 +408,31 @@ import Testing
         await life.end()
     }
 
+    @Test func aCommandIsAppendedOnlyUnderItsLease() async throws {
+        let log = makeLog()
+        defer { log.close() }
+        let peer = try Sample.peer(9)
+        func propose(_ number: UInt64, under lease: UInt64) async throws -> LogIndex? {
+            var conditional = proposal(number, try Sample.join(1))
+            conditional.condition = LeaseCondition(peer: peer, lease: lease)
+            return try await log.propose(conditional)
+        }
+        _ = try await log.history()
+        #expect(try await propose(1, under: 0) == nil)
+        let life = Life(log: log, peer: peer)
+        let first = try await life.nextLease()
+        #expect(try await propose(2, under: first) == nil)
+        try await server.client.revokeLease(first)
+        let second = try await life.nextLease()
+        let refusal = LogError.refused(proposal(3, try Sample.join(1)).requestID, .leaseChanged)
+        for lease in [0, first] {
+            await #expect(throws: refusal) { try await propose(3, under: lease) }
+        }
+        #expect(try await propose(2, under: first) != nil, "a retry finds the earlier attempt")
+        #expect(try await propose(3, under: second) == nil)
+        await life.end()
+    }
+
     @Test func aSecondProcessUnderOneIdentityIsRefusedAndTheFirstLivesOn() async throws {
         let (log, copy) = (makeLog(), makeLog())
         defer { for log in [log, copy] { log.close() } }

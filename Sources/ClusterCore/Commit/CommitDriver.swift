@@ -17,7 +17,7 @@ final class CommitDriver {
     init(_ plan: CommitMachine.Plan, in environment: CommitEnvironment, log: Logger) {
         machine = MachineCell(
             CommitMachine(
-                plan, gracePeriod: environment.gracePeriod,
+                plan,
                 removedDataFactor: environment.removedDataFactor))
         files = UploadFiles(plan, in: environment)
         upload = plan.upload

@@ -14,7 +14,6 @@ package struct CommitEnvironment: Sendable {
     package let clock: ClusterClock
     package let recorder: RootRecorder
     let transfers: TransferEnvironment
-    let gracePeriod: Duration
     let removedDataFactor: Int
     package let log: Logger
 

@@ -9,7 +9,7 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
     case contentChanged(shard: Int)
     case quotaExceeded(QuotaAllowance)
     case removedDataExceeded(byteCount: Int, allowedByteCount: Int)
-    case holdersLost(shard: Int)
+    case unreadable(UnreadableShard)
     case belowRedundancy(shardCount: Int)
     case expiryPassed
     /// `until` is `nil` for a permanent pin.
@@ -33,9 +33,12 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
                 + "quota allows \(ByteCountText.text(allowed)) of removed data; wait until their undo "
                 + "windows end, or list them (ingest-cli pin ls --removed) and delete some "
                 + "(ingest-cli pin rm --now --removed)"
-        case .holdersLost(let shard):
-            "all peers that hold shard \(shard) of this upload are lost; start one of them, or "
-                + "repeat the upload"
+        case .unreadable(let shard) where shard.isOnlyOffline:
+            "shard \(shard.number) of this upload cannot be read, because the peers that hold it are "
+                + "down; start them, or repeat the upload"
+        case .unreadable(let shard):
+            "shard \(shard.number) of this upload cannot be read, because its disks have failed; "
+                + "nothing was replaced, so send the content again"
         case .belowRedundancy(let count):
             "\(count) reused shards do not have the requested redundancy yet, and repair is not "
                 + "making progress; check `ingest-cli health` and retry. An add can also omit its base, "

@@ -6,12 +6,11 @@ import ShardStorage
 /// Checks a sealed upload against the cluster and an existing pin, and makes its root visible.
 extension CommitMachine {
     mutating func beginCommit(
-        _ content: Content, in state: PinsetState, at now: LogTime
+        _ content: Content, in state: PinsetState
     ) throws(CommitError) -> [Action] {
         precondition(openShard == nil && deliveries.isEmpty, "a commit follows `seal`")
         // Other uploads may have used the quota since the last shard began.
         try checkQuota(in: state)
-        try checkHolders(in: state, at: now)
         var commit = UploadCommit(
             root: content.root, clusterDAG: try clusterDAG().root, shardCount: shards.count,
             contentByteCount: content.contentByteCount)
@@ -52,6 +51,7 @@ extension CommitMachine {
     mutating func publish(
         _ commit: UploadCommit, in state: PinsetState, at now: LogTime
     ) throws(CommitError) -> [Action] {
+        try checkShards(absorbing: commit.composition?.absorbed ?? [], in: state)
         let options = plan.options.pinned(at: now)
         try state.checkExpiry(adding: commit.root, with: plan.options, at: now)
         let sealed = state.shards(ofUpload: plan.upload).map { shard in
@@ -88,20 +88,12 @@ extension CommitMachine {
         return expires ? [.synchronizeClock, .catchUp] : [.synchronizeClock]
     }
 
-    private func checkHolders(in state: PinsetState, at now: LogTime) throws(CommitError) {
-        let grace = UInt64(gracePeriod / .milliseconds(1))
-        let members = state.holders.filter { member in
-            guard case .down(let since) = member.status, !member.isInMaintenance else {
-                return false
-            }
-            return now.millisecondsSinceEpoch >= since.millisecondsSinceEpoch + grace
+    /// Precedes every command that acknowledges content: the commit of a root and a draft's write.
+    func checkShards(absorbing absorbed: [SealedUpload], in state: PinsetState) throws(CommitError)
+    {
+        for upload in absorbed.map(\.upload) + [plan.upload] {
+            if let shard = state.unreadableShard(ofUpload: upload) { throw .unreadable(shard) }
         }
-        guard !members.isEmpty else { return }
-        let lost = Set(members.map(\.peer))
-        let stranded = state.shards(ofUpload: plan.upload).firstIndex {
-            state.strength(of: $0, offline: lost) == 0
-        }
-        if let stranded { throw .holdersLost(shard: stranded) }
     }
 
     private func clusterDAG() throws(CommitError) -> (root: CID, nodes: [ListNodeBlock]) {

@@ -108,6 +108,13 @@ extension CommitMachine {
         -> FinalSeal.Sequel
     {
         guard state.clusterVersion >= 4 else { return FinalSeal.Sequel() }
+        var completion = completion
+        // `finish` then reports the unreadable shard.
+        if case .write(let commit, _) = completion,
+            (try? checkShards(absorbing: commit.absorbed, in: state)) == nil
+        {
+            completion = nil
+        }
         return FinalSeal.Sequel(
             options: plan.isSpare ? plan.options : nil,
             completion: completion != nil && isCertainlyWithinQuota(in: state) ? completion : nil,

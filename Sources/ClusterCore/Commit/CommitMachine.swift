@@ -35,7 +35,6 @@ package struct CommitMachine: Sendable {
 
     package let plan: Plan
     /// How long a peer is down before its replicas count as lost.
-    let gracePeriod: Duration
     /// See `PeerSettings.removedDataFactor`.
     private let removedDataFactor: Int
     var phase = Phase.idle
@@ -58,10 +57,9 @@ package struct CommitMachine: Sendable {
     /// Whether that attempt has succeeded.
     package private(set) var isCompleted = false
 
-    package init(_ plan: Plan, gracePeriod: Duration, removedDataFactor: Int = 0) {
+    package init(_ plan: Plan, removedDataFactor: Int = 0) {
         self.removedDataFactor = removedDataFactor
         self.plan = plan
-        self.gracePeriod = gracePeriod
     }
 
     package var isBusy: Bool { phase != .idle }
@@ -111,12 +109,16 @@ package struct CommitMachine: Sendable {
         case .checkQuota:
             try checkQuota(in: state)
             return []
-        case .commit(let content): return try beginCommit(content, in: state, at: now)
+        case .commit(let content): return try beginCommit(content, in: state)
         case .prepareCommit(let content):
             defersCommit = true
-            return try beginCommit(content, in: state, at: now)
+            return try beginCommit(content, in: state)
         case .finish where isCompleted: return []
-        case .finish(let command): return [.settle(command)] + Self.completion.map(Action.cleanUp)
+        case .finish(let command):
+            if case .catalog(.writeDraft(let commit, _)) = command {
+                try checkShards(absorbing: commit.absorbed, in: state)
+            }
+            return [.settle(command)] + Self.completion.map(Action.cleanUp)
         case .done: return try proceed(in: state, at: now)
         }
     }

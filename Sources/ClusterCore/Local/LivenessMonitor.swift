@@ -19,6 +19,7 @@ package final class LivenessMonitor: Sendable {
     let maxVersion: Int
     let timers: Timers
     let log: Logger
+    package let presence = Presence()
     private let signs = Mutex<[PeerID: LifeSign]>([:])
 
     /// What peers that live showed of themselves a moment ago.
@@ -51,13 +52,15 @@ package final class LivenessMonitor: Sendable {
             headroomByteCount: try await workers.run { [capacity] in try capacity.loadHeadroom() },
             version: maxVersion)
         signs.withLock { $0[id] = sign }
+        let leases = AsyncStream.makeStream(of: UInt64.self, bufferingPolicy: .bufferingNewest(1))
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask {
-                try await self.driver.keepAlive(self.id, showing: sign) { _ in
-                    held.resolve(.success(()))
-                    try await self.sayUp()
+                try await self.driver.keepAlive(self.id, showing: sign) {
+                    leases.continuation.yield($0)
                 }
             }
+            // Not in the task above, whose renewals must not wait for a catch-up.
+            group.addTask { try await self.publish(leases.stream, held) }
             group.addTask {
                 // A report that this peer is gone may cross with its new lease.
                 for await hints in await self.driver.effects()
@@ -65,6 +68,22 @@ package final class LivenessMonitor: Sendable {
                     try await self.sayUp()
                 }
             }
+        }
+    }
+
+    private func publish(_ leases: AsyncStream<UInt64>, _ held: OneShot<Void, LogError>)
+        async throws
+    {
+        var isFirst = true
+        for await lease in leases {
+            if !isFirst {
+                // This peer may have been marked down while it had no lease.
+                try await driver.catchUp(logger: log)
+                try await sayUp()
+            }
+            isFirst = false
+            presence.hold(LeaseCondition(peer: id, lease: lease))
+            held.resolve(.success(()))
         }
     }
 
@@ -105,6 +124,7 @@ package final class LivenessMonitor: Sendable {
         guard reconciler.hasSwept else { return }
         let isDown = try await driver.read { [id] in $0.member(id).map { $0.status != .up } ?? false
         }
+        presence.noteStatus(isDown: isDown)
         if isDown { try await driver.appendPersistently(.setPeerStatus(id, .up), logger: log) }
     }
 
@@ -131,11 +151,22 @@ package final class LivenessMonitor: Sendable {
             let gone = up.subtracting(live).subtracting([id])
             // Twice in a row: one that comes back joins a moment before it can be seen.
             for peer in gone.intersection(missing).sorted() {
-                log.warning("peer is down", metadata: ["peer": "\(peer)"])
-                try await driver.appendPersistently(
-                    .setPeerStatus(peer, .down(since: max(now, .wallClock()))), logger: log)
+                try await markDown(peer, since: max(now, .wallClock()))
             }
             missing = gone
+            let down = try await driver.read { $0.members.filter { $0.status != .up }.map(\.peer) }
+            for peer in down where !live.contains(peer) { client?.endCalls(to: peer) }
+        }
+    }
+
+    private func markDown(_ peer: PeerID, since: LogTime) async throws {
+        do {
+            try await driver.appendPersistently(
+                .setPeerStatus(peer, .down(since: since)),
+                if: LeaseCondition(peer: peer, lease: 0), logger: log)
+            log.warning("peer is down", metadata: ["peer": "\(peer)"])
+        } catch LogError.refused(_, .leaseChanged) {
+            log.info("peer has returned before it was marked down", metadata: ["peer": "\(peer)"])
         }
     }
 }

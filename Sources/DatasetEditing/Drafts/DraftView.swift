@@ -98,6 +98,22 @@ package struct DraftView: Sendable {
         }
     }
 
+    /// Whether a staged change, or one in these runs, writes a path or clears a directory above it.
+    package func isChanged(_ path: EditPath, byStagedOr runs: [CID]) async throws -> Bool {
+        func affects(_ change: PathChange) -> Bool {
+            change.path == path || change.clears && change.path.contains(path)
+        }
+        if staged.changes.contains(where: affects) { return true }
+        for run in runs {
+            for place in sequence(first: path, next: \.parent) {
+                if try await reader.change(at: place, inRun: run).map(affects) == true {
+                    return true
+                }
+            }
+        }
+        return false
+    }
+
     /// Checks changes and adds them to `staged`, either all or none.
     package mutating func stage(_ changes: [PathChange], ignoringMissing: Bool = false) async throws
     {

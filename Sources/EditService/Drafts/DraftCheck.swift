@@ -86,6 +86,7 @@ final class DraftCheck {
         -> DraftWriteResult
     {
         try await request.condition?(snapshot)
+        try await request.precondition?.check(in: snapshot)
         switch request.changes {
         case .planned(let plan):
             let before = snapshot.view

@@ -8,6 +8,7 @@ struct DraftQueue {
         let request: DraftRequest
         let destination: EditDestination
         let actors = AuditActor.current
+        let fences = WriteFence.current
         let result = OneShot<DraftWriteResult, any Error>()
 
         /// Whether its payload is in memory, and it can join a batch for this destination.

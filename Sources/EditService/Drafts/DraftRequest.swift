@@ -1,4 +1,5 @@
 import DatasetEditing
+import Pinset
 
 /// Changes to a draft that are applied together or not at all.
 package struct DraftRequest: Sendable {
@@ -15,7 +16,30 @@ package struct DraftRequest: Sendable {
         package static func list(_ changes: [PathChange]) -> Changes { .planned { _ in changes } }
     }
 
+    /// Fails the request if a path may have been written since another peer looked at the draft.
+    package struct Precondition: Sendable {
+        package struct Failure: Error {}
+
+        let path: EditPath
+        let seen: DraftPosition
+
+        /// - Parameter seen: Its sequence is the last log index that the peer had applied.
+        package init(_ path: EditPath, isUnchangedSince seen: DraftPosition) {
+            self.path = path
+            self.seen = seen
+        }
+
+        func check(in snapshot: DraftSnapshot) async throws {
+            let newer = snapshot.draft?.writes.filter { $0.sequence > seen.sequence } ?? []
+            guard snapshot.position.version == seen.version,
+                snapshot.basis.lastDraftEnd <= seen.sequence,
+                try await !snapshot.view.isChanged(path, byStagedOr: newer.map(\.run))
+            else { throw Failure() }
+        }
+    }
+
     package var changes: Changes
+    package var precondition: Precondition?
     /// Has every block of the files that the changes name.
     package var payload: Payload
     /// Removing a missing path is no error.

@@ -59,18 +59,21 @@ package struct DraftSnapshot: Sendable {
         let dataset: Dataset?
         let draft: Draft?
         let position: DraftPosition
+        /// The log index at which a write to the dataset was last committed or discarded.
+        let lastDraftEnd: Int
         /// `nil` for an internal draft, which has no version beneath it.
         let root: CID?
         let layers: [IndexedLayer]
         /// Those of the version beneath the draft.
         let attributes: AttributeBasis?
         /// Only for a multipart upload, whose writes are independent and can be sent again. Its view
-        /// omits those that are lost.
+        /// omits those that are lost or on failed disks.
         var lostShards: Set<CID> = []
 
         init(_ address: DraftAddress, in state: PinsetState) throws {
             dataset = try address.dataset(in: state)
             position = state.draftPosition(of: address.name, in: dataset?.id)
+            lastDraftEnd = dataset.map { state.lastDraftEnd(of: $0.id) } ?? 0
             let id = dataset.map { DraftID(dataset: $0.id, name: address.name) }
             draft = id.flatMap(state.draft)
             root = id.flatMap(state.record(beneath:))?.root
@@ -79,7 +82,7 @@ package struct DraftSnapshot: Sendable {
                 AttributeBasis($0, isCurrent: true, in: state)
             }
             if address.name.hasPrefix(DraftAddress.multipartPrefix), let draft {
-                lostShards = state.lostShards(of: draft)
+                lostShards = state.lostShards(of: draft, without: state.failedDisks)
             }
         }
     }

@@ -80,8 +80,9 @@ package final class DraftWriter: BackgroundWorker {
         routes.withLock { change(&$0) }
     }
 
-    package func discard(_ draft: DraftID) async throws {
-        try await peer.driver.perform(.catalog(.discardDraft(draft)))
+    /// - Parameter sequence: The draft's last write must be this one.
+    package func discard(_ draft: DraftID, ifSequence sequence: Int? = nil) async throws {
+        try await peer.driver.perform(.catalog(.discardDraft(draft, ifSequence: sequence)))
         if !draft.isInternal { await peer.facts.record() }
     }
 
@@ -129,9 +130,11 @@ package final class DraftWriter: BackgroundWorker {
         do {
             let outcome = try await batchSlots.withUnits(1, for: destination.owner) {
                 try await AuditActor.$current.withValue(Self.actors(of: entries)) {
-                    try await DraftBatch(
-                        entries.map(\.request), to: destination, reader: reader, spares: spares
-                    ).run()
+                    try await WriteFence.$current.withValue(entries.flatMap(\.fences)) {
+                        try await DraftBatch(
+                            entries.map(\.request), to: destination, reader: reader, spares: spares
+                        ).run()
+                    }
                 }
             }
             if outcome.wasOvertaken, let draft = destination.draftID {
@@ -170,10 +173,13 @@ package final class DraftWriter: BackgroundWorker {
         return entries.flatMap(\.actors).filter { seen.insert($0).inserted }
     }
 
-    /// Whether a part of the batch may succeed: it needs less space, or lacks an aborted payload.
+    /// Whether a part of the batch may succeed: it needs less space, or lacks a request that is late
+    /// or whose payload is aborted or unreadable.
     private static func mayConcernOneRequest(_ error: any Error) -> Bool {
-        if case CommitError.quotaExceeded = error { return true }
-        return error is CommandRefused
+        switch error {
+        case CommitError.quotaExceeded, CommitError.unreadable, LogError.refused(_, .late): true
+        default: error is CommandRefused
+        }
     }
 
     private func updateQueue<Value: Sendable>(_ change: (inout DraftQueue) throws -> Value) rethrows

@@ -6,6 +6,8 @@ import Multiformats
 package enum DatasetEditError: CodedError, Equatable {
     case noVersion(dataset: String)
     case noDraft(dataset: String, draft: String?)
+    /// The draft is not the one that the client has seen under this name.
+    case otherDraft(dataset: String, draft: String)
     case unknownCIDOptions(dataset: String)
     case foreignCID(CID, cidOptions: String)
     case lostWrites(draft: String, changeCount: Int)
@@ -18,7 +20,7 @@ package enum DatasetEditError: CodedError, Equatable {
     package var errorCode: ErrorCode {
         switch self {
         case .noVersion, .sourceNotFound: .pinNotFound
-        case .noDraft: .draftNotFound
+        case .noDraft, .otherDraft: .draftNotFound
         case .unknownCIDOptions, .foreignCID: .cidOptionsDiffer
         case .severalRoots: .badCAR
         case .sourceChanged, .lostWrites: .conflict
@@ -35,6 +37,9 @@ package enum DatasetEditError: CodedError, Equatable {
         case .noDraft(let dataset, let draft):
             "the dataset '\(dataset)' has no draft\(draft.map { " '\($0)'" } ?? ""); "
                 + "`ingest-cli draft ls` lists the drafts"
+        case .otherDraft(let dataset, let draft):
+            "the draft '\(draft)' of '\(dataset)' was committed, discarded or begun after the "
+                + "request was made; nothing was changed, so check `ingest-cli draft ls` and retry"
         case .unknownCIDOptions(let dataset):
             "the CID options of '\(dataset)' are not recorded and cannot be inferred from its root; "
                 + "specify the profile that it was added with"

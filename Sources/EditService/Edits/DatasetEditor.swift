@@ -121,7 +121,7 @@ package final class DatasetEditor: Sendable {
     ///     put only files of the draft.
     package func commit(
         _ destination: EditDestination, skippingLost: Bool = false, _ mode: Mode = .apply,
-        mayChangeKinds: Bool = true,
+        mayChangeKinds: Bool = true, expecting identity: Int? = nil,
         selection: @escaping @Sendable (any ChangeSource) -> any ChangeSource = { $0 }
     ) async throws -> EditOutcome {
         var committing = destination
@@ -129,7 +129,7 @@ package final class DatasetEditor: Sendable {
         committing.quotaByteCount = try await overdraft(of: destination)
         let edit = TreeEdit(
             operation: .commit(skipsLost: skippingLost), selection: selection,
-            mayChangeKinds: mayChangeKinds)
+            mayChangeKinds: mayChangeKinds, expectedDraft: identity)
         return try await apply(edit, to: committing, mode)
     }
 
@@ -190,6 +190,12 @@ package final class DatasetEditor: Sendable {
             case .noDraft:
                 throw DatasetEditError.noDraft(dataset: destination.name, draft: destination.draft)
             case .attempt(let basis):
+                // The state accepts the commit only while the draft has these writes.
+                if let expected = edit.expectedDraft, expected != basis.writes.first?.firstSequence
+                {
+                    throw DatasetEditError.otherDraft(
+                        dataset: destination.name, draft: destination.draft ?? "")
+                }
                 do {
                     var attempt = try await attempt(edit, on: basis, to: destination)
                     attempt.prefersStack = hasMetDamage

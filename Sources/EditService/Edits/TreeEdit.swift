@@ -33,6 +33,8 @@ struct TreeEdit: Sendable {
     var selection: @Sendable (any ChangeSource) -> any ChangeSource = { $0 }
     /// Whether files and directories replace each other. Otherwise that is an error.
     var mayChangeKinds = false
+    /// The `Draft.identity` that a commit requires.
+    var expectedDraft: Int?
 
     /// The size of the payload's DAG.
     var addedByteCount: Int {

@@ -107,9 +107,14 @@ package struct DraftDocument: Equatable, Sendable, Codable {
     package var bytes: UInt64 = 0
     /// `healthy`, `degraded` or `unavailable`.
     package var health: String
+    /// For `If-Match`. Releases up to 0.6.0 have neither this field nor the next.
+    package var id: Int?
+    /// Whether a commit or a discard that names no draft takes this one.
+    package var isDefault: Bool?
 
     private enum CodingKeys: String, CodingKey {
-        case name, dataset, owner, created, updated, changes, bytes, health
+        case name, dataset, owner, created, updated, changes, bytes, health, id
+        case isDefault = "default"
         case ownerName = "owner_name"
     }
 

@@ -65,7 +65,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
         case .refused(let document):
             [
                 ErrorCode.unavailable, .shuttingDown, .tooManyUploads, .internalError, .bodyCut,
-                .offsetMismatch, .tooManyRequests,
+                .offsetMismatch, .tooManyRequests, .shardUnreadable,
             ].contains { $0.type == document.type }
         case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
             .bodyTooLarge, .insecure, .badServerCertificate, .notUnderstood:

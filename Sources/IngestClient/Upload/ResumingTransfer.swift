@@ -60,6 +60,10 @@ struct ResumingTransfer {
                     isSending = true
                     wasTaken = try await send(from: offset, atMost: limit)
                 }
+            } catch let error as ClientError where error.errorCode == .shardUnreadable {
+                // Its successor inherits the readable shards, and gets the others again.
+                guard canContinue else { throw error }
+                throw UploadStranded(upload: upload, cause: error)
             } catch let error as ClientError {
                 wasTaken = false
                 // A request that failed after hours may have brought much.

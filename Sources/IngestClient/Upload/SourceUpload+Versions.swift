@@ -54,6 +54,10 @@ extension SourceUpload {
                 upload.input.live = live
             } else if stranded != nil, !isChanged, restartCount < Self.restartLimit {
                 if stranded?.cause != nil { restartCount += 1 }
+                if let error = cause as? ClientError, error.errorCode == .shardUnreadable {
+                    context.notify(
+                        "disks have failed during the upload; sending their shards again")
+                }
             } else {
                 let open = stranded?.upload ?? upload.predecessor?.upload
                 guard let open, !(cause is UploadInterruption), !(cause is VerificationError),

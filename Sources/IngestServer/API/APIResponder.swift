@@ -19,6 +19,7 @@ package struct APIResponder: HTTPResponder {
     let access: AccessControl?
     let rates: RequestRates?
     let phase: @Sendable () -> PeerPhase
+    let admission: WriteAdmission
     let resolver: RootResolver
     /// `nil` for a standalone daemon, whose state is always current.
     let freshness: FreshnessGate?
@@ -51,12 +52,13 @@ package struct APIResponder: HTTPResponder {
                 request: request, target: target, context: context, argument: match.argument,
                 subpath: match.subpath)
             try await authorize(&call, for: match.route, actor: &actor)
-            response =
-                if request.method == .get || request.method == .head {
-                    try await run(match.route, call)
-                } else {
-                    try await actor.serve { try await run(match.route, call) }
-                }
+            if request.method == .get || request.method == .head {
+                response = try await run(match.route, call)
+            } else {
+                // Kubo's read commands and plans use POST.
+                let fence = match.route.scopes.contains(.read) ? nil : try admission.admit()
+                response = try await actor.serve(behind: fence) { try await run(match.route, call) }
+            }
         } catch  where ClientConnection.current?.isCancelled == true {
             response = Response(status: .clientClosedRequest)
         } catch {
@@ -64,6 +66,7 @@ package struct APIResponder: HTTPResponder {
                 error, traits: route?.traits ?? [],
                 path: request.head.path.map { RequestTarget.redacted($0) }, requestID: requestID)
         }
+        ClientConnection.current?.markIfLast(&response)
         response.headers[.requestID] = requestID
         if let location = response.headers[.location] {
             response.headers[.location] = ReverseProxy.location(location, for: request.head)
@@ -148,7 +151,8 @@ package struct APIResponder: HTTPResponder {
             guard match.route.traits.contains(.forwardable) else {
                 throw Problem(.methodNotAllowed, "only upload requests can be forwarded")
             }
-            response = try await ForwardedRequest.actor(of: request).serve {
+            let actor = try ForwardedRequest.actor(of: request)
+            response = try await actor.serve(behind: admission.admitForwarded()) {
                 try await match.route.handler(
                     APICall(
                         request: request, target: target, context: context,

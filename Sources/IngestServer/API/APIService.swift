@@ -83,11 +83,13 @@ package struct APIService: Sendable {
             configuredUndoWindow: settings.defaultUndoWindow,
             log: log)
         let requestLog = RequestLog(log: log)
+        let admission = WriteAdmission(presence: peer.liveness.presence)
         listenerServices = ListenerServices(
             maker: maker, reader: content, slots: slots, slabs: slabs, access: access, rates: rates,
             pages: PageGuard(
                 names: settings.hostNames, cors: CORSPolicy(origins: settings.corsOrigins)),
-            editor: editor, phase: { peer.phase }, metrics: metrics, requestLog: requestLog)
+            editor: editor, phase: { peer.phase }, admission: admission, metrics: metrics,
+            requestLog: requestLog)
         retention = RetentionWorker(
             peer: peer.id, editor: editor, interval: peer.settings.timers.housekeeping
         ) { try await monitor.offlinePeers() }
@@ -95,7 +97,7 @@ package struct APIService: Sendable {
         let pins = PinRoutes(editor: editor, resolver: resolver) { try await fetches.submit($0) }
         let catalog = CatalogRoutes(
             editor: editor, resolver: resolver, views: views, maker: maker,
-            lockLimit: settings.lockLimit)
+            lockLimit: settings.lockLimit, defaultDraft: settings.defaultDraft)
         let groups: [[Route]] = [
             UploadRoutes(uploads: uploads, maker: maker, slots: slots, metrics: metrics).routes,
             fetches.routes,
@@ -133,7 +135,7 @@ package struct APIService: Sendable {
             driver: driver, monitor: monitor, fetcher: fetcher, startRepair: startRepair)
         var shared = Self.makeResponder(
             for: table, of: peer, settings: settings, access: access, rates: rates,
-            resolver: resolver, requestLog: requestLog)
+            resolver: resolver, requestLog: requestLog, admission: admission)
         responder = shared
         shared.table = table.overriding(writes.routes + statuses.routes + InapplicableRoutes.routes)
         compatibilityResponder = shared
@@ -184,7 +186,8 @@ package struct APIService: Sendable {
 
     private static func makeResponder(
         for table: RouteTable, of peer: LocalPeer, settings: APISettings, access: AccessControl?,
-        rates: RequestRates?, resolver: RootResolver, requestLog: RequestLog
+        rates: RequestRates?, resolver: RootResolver, requestLog: RequestLog,
+        admission: WriteAdmission
     ) -> APIResponder {
         let pages = PageGuard(
             names: access == nil ? settings.hostNames : nil,
@@ -194,7 +197,7 @@ package struct APIService: Sendable {
         }
         return APIResponder(
             table: table, pages: pages, access: access,
-            rates: rates, phase: { peer.phase },
+            rates: rates, phase: { peer.phase }, admission: admission,
             resolver: resolver,
             freshness: peer.client == nil ? nil : freshness,
             metrics: DaemonMetrics(), requestLog: requestLog, log: peer.log)

@@ -28,6 +28,7 @@ package struct APISettings: Sendable {
     package var undoLimit: Duration?
     /// That of a removal without `keep-for`; `nil` deletes immediately.
     package var defaultUndoWindow: Duration?
+    package var defaultDraft: String?
     package var imports = ImportSettings()
     /// Requests per second and client; `nil` for no limit.
     package var requestRate: Int?

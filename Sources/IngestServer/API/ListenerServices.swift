@@ -25,6 +25,7 @@ package struct ListenerServices: Sendable {
     let pages: PageGuard
     let editor: ClaimEditor
     let phase: @Sendable () -> PeerPhase
+    package let admission: WriteAdmission
     let metrics: DaemonMetrics
     let requestLog: RequestLog
 
@@ -114,6 +115,7 @@ package struct ListenerServices: Sendable {
         if ClientConnection.current?.isCancelled == true {
             response = Response(status: .clientClosedRequest)
         }
+        ClientConnection.current?.markIfLast(&response)
         pages.cors.addHeaders(to: &response.headers, for: request.head)
         let status = response.status.code
         if request.method == .head { APIResponder.removeBody(of: &response) }

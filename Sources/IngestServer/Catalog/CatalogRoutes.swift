@@ -21,6 +21,8 @@ struct CatalogRoutes: Sendable {
     let maker: UploadMaker
     /// The setting `locks.max`.
     let lockLimit: Duration
+    /// The setting `api.default-draft`.
+    let defaultDraft: String?
 
     var driver: any ReplicatedState { editor.driver }
 

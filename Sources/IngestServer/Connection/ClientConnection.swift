@@ -1,14 +1,18 @@
+import Glibc
 import HTTPTypes
+import Hummingbird
 import NIOCore
 import Synchronization
 
 /// One accepted connection, and whether the work for it may be cancelled.
 ///
-/// Only reads are cancelled when the client disconnects. A write ends with its truncated body, or
-/// completes: interrupting it would also interrupt its cleanup.
+/// Only reads are cancelled when the client disconnects: interrupting a write would also interrupt its
+/// cleanup. A write ends with its truncated body, is refused by its `WriteFence`, or completes.
 final class ClientConnection: Sendable {
     private struct State {
         var requestCount = 0
+        var connectedAt = ContinuousClock.now
+        var isRetired = false
         var idleSince = ContinuousClock.now
         var isCancellable = false
         var isDisconnected = false
@@ -26,6 +30,32 @@ final class ClientConnection: Sendable {
 
     init(_ channel: any Channel) {
         self.channel = channel
+        // Nothing has been sent yet, so this is the time that it has spent in the accept queue.
+        (channel as? any SocketOptionProvider)?.getTCPInfo().whenSuccess { info in
+            let waited = Duration.milliseconds(info.tcpi_last_data_sent)
+            self.state.withLock { $0.connectedAt = .now - waited }
+        }
+    }
+
+    /// When the kernel established the connection.
+    var connectedAt: ContinuousClock.Instant { state.withLock { $0.connectedAt } }
+
+    /// When the kernel last received data; `nil` if the client has closed its side.
+    func lastReceipt() async -> ContinuousClock.Instant? {
+        guard let socket = channel as? any SocketOptionProvider else { return .now }
+        let receipt = socket.getTCPInfo().map { info -> ContinuousClock.Instant? in
+            guard Int(info.tcpi_state) == Int(TCP_ESTABLISHED) else { return nil }
+            return .now - .milliseconds(info.tcpi_last_data_recv)
+        }
+        // Only a closed socket cannot be examined.
+        return try? await receipt.get()
+    }
+
+    /// Makes the response to the current request the last one.
+    func retire() { state.withLock { $0.isRetired = true } }
+
+    func markIfLast(_ response: inout Response) {
+        if state.withLock({ $0.isRetired }) { response.headers[.connection] = "close" }
     }
 
     /// `nil` while a request is in progress.
@@ -71,6 +101,9 @@ final class ClientConnection: Sendable {
             return state.requestCount == 0 ? state.whenIdle.take() : nil
         }
         action?()
+        guard state.withLock({ $0.isRetired }) else { return }
+        // Closing now, with a body unread, would reset the connection and lose the response.
+        channel.eventLoop.scheduleTask(in: .seconds(1)) { self.close() }
     }
 
     func noteDisconnect() { update { $0.isDisconnected = true } }

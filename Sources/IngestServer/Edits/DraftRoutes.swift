@@ -37,7 +37,12 @@ struct DraftRoutes: Sendable {
                         token?.maySee(name: dataset.name, owner: dataset.owner) != false,
                         owners?.contains(dataset.owner ?? PinsetState.noOwner) != false
                     else { return nil }
-                    return DraftDocument(draft, of: dataset, in: state, offline: view.offline)
+                    var document = DraftDocument(
+                        draft, of: dataset, in: state, offline: view.offline)
+                    document.isDefault =
+                        catalog.defaultDraft.map { $0 == draft.id.name }
+                        ?? (state.userDrafts(of: dataset.id).count == 1)
+                    return document
                 }.sorted {
                     ($0.dataset, $0.owner ?? "", $0.name) < ($1.dataset, $1.owner ?? "", $1.name)
                 }
@@ -71,8 +76,12 @@ struct DraftRoutes: Sendable {
         }
         let draft =
             if let lost { lost } else {
-                try await catalog.draft(named: parameters.draft, of: dataset)
+                try await catalog.draft(
+                    named: parameters.draft ?? catalog.defaultDraft, of: dataset)
             }
+        if let expected = call.expectedNumber, lost == nil, expected != draft.identity {
+            throw DatasetEditError.otherDraft(dataset: dataset.name, draft: draft.id.name)
+        }
         let view = try await catalog.views.open()
         let document = try await view.read { state in
             guard !state.modes.contains(.readOnly) else { throw UploadServiceError.readOnly }
@@ -84,8 +93,28 @@ struct DraftRoutes: Sendable {
                 try await reader.attributes.announceDiscard(of: $0.draft, shownIn: $0.view)
             }
         }
-        try await editor.drafts.writer.discard(draft.id)
+        if call.expectedNumber == nil || lost != nil {
+            try await editor.drafts.writer.discard(draft.id)
+        } else {
+            try await discard(exactly: draft, of: dataset)
+        }
         return try .json(document)
+    }
+
+    /// Also takes the writes that have been added since, but no successor with the same name.
+    private func discard(exactly seen: Draft, of dataset: Dataset) async throws {
+        var draft = seen
+        while true {
+            do {
+                return try await editor.drafts.writer.discard(
+                    draft.id, ifSequence: draft.writes.last?.sequence)
+            } catch let error as CommandRefused where error.refusal == .catalog(.draftChanged) {
+                draft = try await catalog.draft(named: seen.id.name, of: dataset)
+                guard draft.identity == seen.identity else {
+                    throw DatasetEditError.otherDraft(dataset: dataset.name, draft: seen.id.name)
+                }
+            }
+        }
     }
 }
 
@@ -130,6 +159,7 @@ extension DraftDocument {
             created: WallTime(milliseconds: draft.createdAt.millisecondsSinceEpoch),
             updated: WallTime(milliseconds: draft.updatedAt.millisecondsSinceEpoch),
             health: state.census(of: draft, offline: offline).health.rawValue)
+        id = draft.identity
         owner = dataset.owner
         ownerName = dataset.owner.flatMap(state.ownerName)
         changes = draft.writes.reduce(0) { $0 + $1.changeCount }

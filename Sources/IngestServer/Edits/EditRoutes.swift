@@ -59,9 +59,10 @@ struct EditRoutes: Sendable {
                 try await maker.peer.versions.require(version: 6, for: "new-version")
             }
             if given.operation == .commit {
+                parameters.draft = given.draft ?? catalog.defaultDraft
                 parameters.draft =
-                    try await hasOnlyAmendment(dataset, for: given)
-                    ? nil : try await catalog.draft(named: given.draft, of: dataset).id.name
+                    try await hasOnlyAmendment(dataset, for: parameters)
+                    ? nil : try await catalog.draft(named: parameters.draft, of: dataset).id.name
             }
         }
         func destination(defaultCIDOptions: String? = nil) async throws -> EditDestination {
@@ -88,8 +89,9 @@ struct EditRoutes: Sendable {
             guard destination.draft != nil else {
                 return try await editor.versionAmendment(destination, mode).document
             }
-            return try await editor.commit(destination, skippingLost: given.skipsLost, mode)
-                .document
+            return try await editor.commit(
+                destination, skippingLost: given.skipsLost, mode, expecting: call.expectedNumber
+            ).document
         }
     }
 

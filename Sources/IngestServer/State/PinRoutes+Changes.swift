@@ -118,6 +118,14 @@ extension PinRoutes {
     func removePin(_ call: APICall, sparesLive: Bool = false) async throws -> Response {
         let window = try sparesLive ? nil : editor.undoWindow(of: call)
         let target = try await target(of: call, in: window == nil ? .pinnedOrRemoved : .pinned)
+        if let expected = call.expectedNumber, let name = target.name,
+            let found = target.claim?.version?.number, found != expected
+        {
+            throw Problem(
+                .versionConflict,
+                "'\(name)' now means version \(found), not the one that the request was made for; "
+                    + "nothing was removed, so check `ingest-cli versions` and name a version")
+        }
         try await editor.checkIsWritable()
         let end = try await editor.end(ofUndoWindow: window, for: call.token)
         while true {

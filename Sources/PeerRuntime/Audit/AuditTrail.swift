@@ -51,11 +51,4 @@ extension AuditActor {
     ///
     /// A task inherits the value, so a job that outlives the request which started it sets its own.
     @TaskLocal package static var current: [AuditActor] = []
-
-    /// Attributes the commands of `body` to this actor.
-    package func perform<Value>(
-        isolation: isolated (any Actor)? = #isolation, _ body: () async throws -> Value
-    ) async rethrows -> Value {
-        try await Self.$current.withValue([self], operation: body, isolation: isolation)
-    }
 }

@@ -10,6 +10,9 @@ package protocol PeerNetwork: Sendable {
     /// Whether a recent request to the peer or disk timed out, so that others should be tried first.
     func isSilent(_ peer: PeerID) -> Bool
 
+    /// Fails the requests in progress to a peer that is marked down.
+    func endCalls(to peer: PeerID)
+
     /// Sends a shard and returns the unverified receipt. Errors of `body` are rethrown unchanged.
     func send<Body: AsyncSequence & Sendable>(
         _ transfer: ShardTransfer, body: Body, to peer: PeerRecord

@@ -124,6 +124,8 @@ package struct Proposal: Sendable {
     package var command: Command
     /// `command` as it is kept and sent.
     package var commandBytes: [UInt8]
+    /// Is checked atomically with the append, and not stored. A standalone log has no leases.
+    package var condition: LeaseCondition?
 
     package init(requestID: RequestID, time: LogTime, command: Command, commandBytes: [UInt8]) {
         self.requestID = requestID

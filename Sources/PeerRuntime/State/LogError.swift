@@ -71,6 +71,10 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
 package enum LogRefusal: Equatable, Sendable, CustomStringConvertible {
     case commandTooLarge(byteCount: Int, limit: Int)
     case noQuorum(cause: String)
+    /// The `LeaseCondition` of the proposal does not hold.
+    case leaseChanged
+    /// The client may have given the request up.
+    case late(cause: String)
 
     package var description: String {
         switch self {
@@ -81,6 +85,9 @@ package enum LogRefusal: Equatable, Sendable, CustomStringConvertible {
             """
         case .noQuorum(let cause):
             "the cluster has no quorum (\(cause)); start the stopped voters and retry"
+        case .leaseChanged:
+            "this peer has lost its lease in the cluster; retry, or use another peer"
+        case .late(let cause): "\(cause); send it again if it is still wanted"
         }
     }
 }

@@ -24,10 +24,27 @@ extension ReplicatedState {
     private func perform(
         _ command: Command, until deadline: ContinuousClock.Instant?
     ) async throws -> Outcome {
-        let requestID = makeRequestID()
+        // The commands that users can observe are those with an audit entry.
+        let fences = command.needsActor ? WriteFence.current : []
+        while true {
+            let requestID = makeRequestID()
+            let lease = try await WriteFence.admit(fences, as: requestID)
+            do {
+                return try await perform(command, as: requestID, if: lease, until: deadline)
+            } catch LogError.refused(_, .leaseChanged) {
+                // The next lease shows whether this peer was marked down in between.
+                if let lease { fences.first?.presence.noteEnd(of: lease) }
+            }
+        }
+    }
+
+    private func perform(
+        _ command: Command, as requestID: RequestID, if condition: LeaseCondition?,
+        until deadline: ContinuousClock.Instant?
+    ) async throws -> Outcome {
         var mayBeDone = false
         let outcome = try await repeating { () async throws(LogError) in
-            try await append(command, as: requestID)
+            try await append(command, as: requestID, if: condition)
         } while: { error in
             if case .unknownOutcome = error { mayBeDone = true }
             return mayBeDone && deadline.map { .now < $0 } ?? true
@@ -50,11 +67,11 @@ extension ReplicatedState {
     /// Appends a command once, however long the log cannot be reached, until this peer stops.
     @discardableResult
     package func appendPersistently(
-        _ command: Command, logger: Logger
+        _ command: Command, if condition: LeaseCondition? = nil, logger: Logger
     ) async throws -> Outcome {
         let requestID = makeRequestID()
         return try await persistently(logger) { () async throws(LogError) in
-            try await self.append(command, as: requestID)
+            try await self.append(command, as: requestID, if: condition)
         }
     }
 

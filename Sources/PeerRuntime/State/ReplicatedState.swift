@@ -9,7 +9,8 @@ package protocol ReplicatedState: AuditTrail {
     ) async throws -> Result
 
     /// Returns the outcome once the command is applied and durable. Idempotent per request ID.
-    func append(_ command: Command, as requestID: RequestID) async throws(LogError) -> Outcome
+    func append(_ command: Command, as requestID: RequestID, if condition: LeaseCondition?)
+        async throws(LogError) -> Outcome
     func makeRequestID() -> RequestID
 
     /// Subscribes one consumer to changes for the life of the process.

@@ -40,6 +40,9 @@ package struct Draft: Equatable, Sendable {
 
     package var isInternal: Bool { id.isInternal }
 
+    /// Distinguishes the drafts that have had one name. It changes with each commit or discard.
+    package var identity: Int { writes.first?.firstSequence ?? 0 }
+
     /// Draft names have the syntax of tags.
     package static func isValidName(_ name: String) -> Bool { VersionTag.isValid(name) }
 }

@@ -37,6 +37,11 @@ extension PinsetState {
             sequence: id.flatMap { catalog.drafts[$0]?[draft] }?.writes.last?.sequence ?? 0)
     }
 
+    /// The log index at which a write to a dataset was last committed or discarded, or 0.
+    package func lastDraftEnd(of id: DatasetID) -> Int {
+        Int(clamping: draftEnds[id]?.rawValue ?? 0)
+    }
+
     mutating func writeDraft(_ commit: DraftCommit, after position: DraftPosition?) throws(Refusal)
     {
         let upload = try openRecord(commit.upload, for: .content)

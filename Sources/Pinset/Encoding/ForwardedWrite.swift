@@ -1,6 +1,6 @@
 import Multiformats
 
-/// An authorized write of one small file to a draft, which one peer passes to another (RFC 0031).
+/// An authorized, unconditional write of one small file to a draft, which one peer passes to another (RFC 0031).
 package struct ForwardedWrite: Equatable, Sendable {
     package var options: UploadOptions
     package var intent: AddIntent?
@@ -10,8 +10,9 @@ package struct ForwardedWrite: Equatable, Sendable {
     /// In milliseconds, on the clock of the peer that has received it.
     package var time = 0
     package var attributes: [String: String] = [:]
-    /// The conditional headers of the request.
-    package var conditions: [String: String] = [:]
+    /// The newest version and the last log index that the sender had applied. Releases up to 0.6.0
+    /// refuse a message with this field, and send none, so neither side forwards to the other.
+    package var seen = DraftPosition(version: 0, sequence: 0)
 
     package init(options: UploadOptions) { self.options = options }
 
@@ -24,7 +25,7 @@ package struct ForwardedWrite: Equatable, Sendable {
         fields.put("key", bytes: key)
         fields.put("time", time)
         fields.put("attributes", attributes.flatMap { [$0.key, $0.value] })
-        fields.put("conditions", conditions.flatMap { [$0.key, $0.value] })
+        fields.put("seen", seen)
         return fields.wire.encoded
     }
 
@@ -37,7 +38,7 @@ package struct ForwardedWrite: Equatable, Sendable {
         key = try fields.takeBytes("key")
         time = try fields.take("time")
         attributes = try Self.pairs(in: fields.take("attributes"))
-        conditions = try Self.pairs(in: fields.take("conditions"))
+        seen = try fields.take("seen")
         try fields.finish()
     }
 

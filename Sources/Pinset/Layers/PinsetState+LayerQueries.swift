@@ -80,13 +80,15 @@ extension PinsetState {
         lostShards(inLayers: layers(of: id))
     }
 
-    package func lostShards(of draft: Draft) -> Set<CID> {
-        lostShards(inLayers: draft.writes.flatMap(\.layers))
+    package func lostShards(of draft: Draft, without holders: Set<PeerID> = []) -> Set<CID> {
+        lostShards(inLayers: draft.writes.flatMap(\.layers), without: holders)
     }
 
-    private func lostShards(inLayers layers: [UploadID]) -> Set<CID> {
-        unusableShards(inLayers: Set(layers), offline: []).filter { cid in
-            shard(cid).map { strength(of: $0) } == 0
+    private func lostShards(inLayers layers: [UploadID], without holders: Set<PeerID> = []) -> Set<
+        CID
+    > {
+        unusableShards(inLayers: Set(layers), offline: holders).filter { cid in
+            shard(cid).map { strength(of: $0, offline: holders) } == 0
         }
     }
 

@@ -60,13 +60,8 @@ extension S3Call {
                 try await receive(expected, from: source, into: $0)
             } use: { bytes, summary in
                 (attributes.etag, attributes.checksum) = (summary.etag, summary.checksum)
-                var cid = try await WriteForwarder(store: store).forward(
-                    bytes, as: write, attributes, time: now, to: importer.destination)
-                if cid == nil {
-                    cid = try await importer.write(small: &bytes) { changes($0, summary) }.cid
-                        .description
-                }
-                response[ObjectAttributes.cidHeader] = cid
+                response[ObjectAttributes.cidHeader] = try await WriteForwarder(store: store).put(
+                    &bytes, as: write, attributes, time: now, with: importer)
                 return summary
             }
         } else {

@@ -93,17 +93,19 @@ struct FileImporter: Sendable {
     }
 
     /// - Parameter bytes: Is emptied as soon as the blocks exist.
-    func write(small bytes: inout ByteBuffer, changes: (TreeEntry) throws -> DraftRequest.Changes)
-        async throws -> TreeEntry
-    {
+    func write(
+        small bytes: inout ByteBuffer, if precondition: DraftRequest.Precondition? = nil,
+        changes: (TreeEntry) throws -> DraftRequest.Changes
+    ) async throws -> TreeEntry {
         let (options, scratch) = (try destination.importOptions(), store.maker.peer.storage.scratch)
         let small = try bytes.withUnsafeReadableBytes {
             try SmallFile($0, options: options, scratch: scratch)
         }
         bytes = ByteBuffer()
         let file = TreeEntry(small.entry)
-        try await store.drafts.writer.write(
-            DraftRequest(changes(file), payload: small.payload), to: destination)
+        var request = DraftRequest(try changes(file), payload: small.payload)
+        request.precondition = precondition
+        try await store.drafts.writer.write(request, to: destination)
         return file
     }
 

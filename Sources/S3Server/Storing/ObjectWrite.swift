@@ -8,7 +8,6 @@ struct ObjectWrite: Sendable {
     private static let conditionNames = ["if-match", "if-none-match", "if-unmodified-since"]
 
     let key: [UInt8]
-    let conditionHeaders: [String: String]
     let conditions: Conditions
     let path: EditPath
     let isDirectory: Bool
@@ -19,9 +18,8 @@ struct ObjectWrite: Sendable {
         try self.init(key: request.key, headers: headers)
     }
 
-    init(key: [UInt8], headers: [String: String]) throws {
+    init(key: [UInt8], headers: [String: String] = [:]) throws {
         self.key = key
-        conditionHeaders = headers
         conditions = Conditions { headers[$0] }
         (path, isDirectory) = try EditPath.of(key: key)
         guard AttributeTable.isKey(path) else {
@@ -29,18 +27,14 @@ struct ObjectWrite: Sendable {
         }
     }
 
-    /// - Parameters:
-    ///   - file: `nil` for a directory.
-    ///   - check: A further condition.
+    /// - Parameter file: `nil` for a directory.
     func changes(
-        setting file: TreeEntry?, _ attributes: ObjectAttributes, time: Int64,
-        check: @escaping @Sendable () throws -> Void = {}
+        setting file: TreeEntry?, _ attributes: ObjectAttributes, time: Int64
     ) -> DraftRequest.Changes {
         let change = PathChange(
             path, file.map { .put($0) } ?? .directory(nil), time: time,
             attributes: attributes.stored)
         return .planned { view in
-            try check()
             try await checkConditions(in: view)
             return [change]
         }

@@ -14,8 +14,12 @@ import S3Protocol
 /// A message is a `ForwardedWrite` and the content, each after its length. A response is
 /// `stored <cid>`, `declined`, or an S3 error's code and message.
 struct WriteForwarder: Sendable {
-    /// The sender has given up, or may soon.
-    private struct Outdated: Error {}
+    private enum Outcome {
+        case stored(cid: String)
+        case notStored
+        /// The other peer may have stored it, or may still do so while the key is unchanged.
+        case unknown(since: DraftPosition, cause: any Error)
+    }
 
     /// The sender holds memory too, so two peers could wait for each other.
     private static let memoryTimeout = Duration.milliseconds(500)
@@ -24,16 +28,45 @@ struct WriteForwarder: Sendable {
 
     // MARK: Sending
 
-    /// - Returns: The CID of the file, or `nil` if the caller has to store it.
+    /// Stores a small object, through another peer if that is cheaper.
+    ///
+    /// - Returns: The CID of the file.
     /// - Throws: The error of the write, or `serviceUnavailable` if its outcome is unknown.
-    func forward(
+    func put(
+        _ content: inout ByteBuffer, as write: ObjectWrite, _ attributes: ObjectAttributes,
+        time: Int64, with importer: FileImporter
+    ) async throws -> String {
+        func storeHere(if precondition: DraftRequest.Precondition?) async throws -> String {
+            try await importer.write(small: &content, if: precondition) {
+                write.changes(setting: $0, attributes, time: time)
+            }.cid.description
+        }
+        switch try await forward(
+            content, as: write, attributes, time: time, to: importer.destination)
+        {
+        case .stored(let cid): return cid
+        case .notStored: return try await storeHere(if: nil)
+        case .unknown(let seen, let cause):
+            do {
+                // Of two writes with this precondition, at most one succeeds.
+                return try await storeHere(if: .init(write.path, isUnchangedSince: seen))
+            } catch is DraftRequest.Precondition.Failure {
+                throw S3Error(
+                    .serviceUnavailable,
+                    "the write may or may not have been stored (\(cause)); retry")
+            }
+        }
+    }
+
+    private func forward(
         _ content: ByteBuffer, as write: ObjectWrite, _ attributes: ObjectAttributes, time: Int64,
         to destination: EditDestination
-    ) async throws -> String? {
-        guard let client = store.maker.client as? PeerClient,
-            let peer = try await target(for: destination), !client.isSilent(peer.peer),
+    ) async throws -> Outcome {
+        // After a lost response, the retry of a conditional write would conflict with itself.
+        guard write.conditions.isEmpty, let client = store.maker.client as? PeerClient,
+            let (peer, seen) = try await target(for: destination), !client.isSilent(peer.peer),
             routes({ $0.begin(sendingTo: peer.peer, at: .now) })
-        else { return nil }
+        else { return .notStored }
         var hasFailed = true
         defer { routes { $0.end(sendingTo: peer.peer, hasFailed: hasFailed, at: .now) } }
         var forwarded = ForwardedWrite(options: destination.options)
@@ -42,7 +75,8 @@ struct WriteForwarder: Sendable {
         )
         forwarded.actor = AuditActor.current.first ?? AuditActor()
         (forwarded.key, forwarded.time) = (write.key, Int(time))
-        (forwarded.attributes, forwarded.conditions) = (attributes.stored, write.conditionHeaders)
+        forwarded.attributes = attributes.stored
+        forwarded.seen = seen
         switch await client.deliver(
             write: Self.message(forwarded, content), minimumIndex: store.driver.position.applied,
             to: peer)
@@ -50,11 +84,14 @@ struct WriteForwarder: Sendable {
         case .answered(let response):
             let words = String(buffer: response).split(separator: " ", maxSplits: 1)
             let (verdict, detail) = (words.first ?? "", String(words.dropFirst().first ?? ""))
-            if verdict == "declined" { return nil }
+            if verdict == "declined" {
+                hasFailed = false
+                return .notStored
+            }
             if verdict == "stored" {
                 hasFailed = false
                 Counter(label: "ingestd_draft_forwarded_total").increment()
-                return detail
+                return .stored(cid: detail)
             }
             let code = S3Error.Code(rawValue: String(verdict)) ?? .internalError
             hasFailed = code.status >= 500
@@ -62,14 +99,14 @@ struct WriteForwarder: Sendable {
         case .undelivered(let error):
             store.maker.log.info(
                 "cannot forward a write; storing it here", metadata: ["error": "\(error)"])
-            return nil
-        case .unknown(let error):
-            throw S3Error(
-                .serviceUnavailable, "the write may or may not have been stored (\(error)); retry")
+            return .notStored
+        case .unknown(let error): return .unknown(since: seen, cause: error)
         }
     }
 
-    private func target(for destination: EditDestination) async throws -> PeerRecord? {
+    private func target(for destination: EditDestination) async throws -> (
+        PeerRecord, DraftPosition
+    )? {
         guard let draft = destination.draftID, routes({ $0.isContended(draft, at: .now) }) else {
             return nil
         }
@@ -77,8 +114,15 @@ struct WriteForwarder: Sendable {
             guard state.clusterVersion >= 6 else { return nil }
             let candidates = state.members.filter { $0.status == .up && !$0.isDraining }
             let target = WriteRoutes.target(for: draft, among: candidates.map(\.peer))
-            return candidates.first { $0.peer == target && $0.peer != own }
+            let seen = Self.position(of: draft, in: state)
+            return candidates.first { $0.peer == target && $0.peer != own }.map { ($0, seen) }
         }
+    }
+
+    static func position(of draft: DraftID, in state: PinsetState) -> DraftPosition {
+        var position = state.draftPosition(of: draft.name, in: draft.dataset)
+        position.sequence = Int(clamping: state.appliedIndex.rawValue)
+        return position
     }
 
     private func routes<Value: Sendable>(_ change: (inout WriteRoutes) -> Value) -> Value {
@@ -110,9 +154,12 @@ struct WriteForwarder: Sendable {
             byteCount: content.readableBytes, for: forwarded.actor.owner, within: Self.memoryTimeout
         ) {
             do {
-                let cid = try await forwarded.actor.perform { try await write(content, forwarded) }
+                let fence = store.services.admission.admitForwarded()
+                let cid = try await forwarded.actor.perform(behind: fence) {
+                    try await write(content, forwarded)
+                }
                 return ByteBuffer(string: "stored \(cid)")
-            } catch is Outdated {
+            } catch is DraftRequest.Precondition.Failure, LogError.refused(_, .late) {
                 return ByteBuffer(string: "declined")
             } catch {
                 let failure = store.failure(error, requestID: "forwarded")
@@ -126,18 +173,15 @@ struct WriteForwarder: Sendable {
             options: forwarded.options, intent: forwarded.intent,
             quotaByteCount: forwarded.quotaByteCount)
         destination.options.coordinator = store.maker.peer.id
-        let write = try ObjectWrite(key: forwarded.key, headers: forwarded.conditions)
+        let write = try ObjectWrite(key: forwarded.key)
         let (attributes, time) = (
             ObjectAttributes(stored: forwarded.attributes), Int64(forwarded.time)
         )
         let importer = FileImporter(store: store, destination: destination, token: nil)
         var content = content
-        return try await importer.write(small: &content) { file in
-            write.changes(setting: file, attributes, time: time) {
-                // After a pause of this peer, the client may have written the key again.
-                let age = Duration.milliseconds(LogTime.wallClock().milliseconds - time)
-                guard age < PeerClient.writeTimeout else { throw Outdated() }
-            }
+        let precondition = DraftRequest.Precondition(write.path, isUnchangedSince: forwarded.seen)
+        return try await importer.write(small: &content, if: precondition) {
+            write.changes(setting: $0, attributes, time: time)
         }.cid
     }
 }

@@ -8,7 +8,8 @@ extension CommitError: CodedError {
         case .notReserved: .internalError
         case .contentChanged: .contentChanged
         case .quotaExceeded, .removedDataExceeded: .quotaExceeded
-        case .holdersLost, .belowRedundancy: .unavailable
+        case .unreadable(let shard): shard.isOnlyOffline ? .unavailable : .shardUnreadable
+        case .belowRedundancy: .unavailable
         case .expiryPassed, .tooManyShards: .badParameter
         case .pinnedLonger: .pinnedLonger
         }

@@ -504,6 +504,7 @@ paths:
       security: [{token: [manage]}]
       parameters:
         - &keepFor {name: keep-for, in: query, description: 'How long the removal can be undone, e.g. 24h, or none to delete immediately. Default: the setting api.keep-for, or else none', schema: {type: string}}
+        - {name: If-Match, in: header, description: 'A version number in quotes. If the name means another version, the response is 409 version-conflict', schema: {type: string}}
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
   /removed-pins/{cid}:
     parameters: *cid
@@ -1131,7 +1132,8 @@ paths:
       parameters:
         - *editedName
         - *owner
-        - &selectedDraft {name: draft, in: query, description: May be omitted if the dataset has only one draft, schema: {type: string}}
+        - &selectedDraft {name: draft, in: query, description: 'Default: the only draft. A commit or a discard takes the setting api.default-draft instead, if that is set', schema: {type: string}}
+        - &seenDraft {name: If-Match, in: header, description: 'The id of the draft, in quotes. Another draft of that name gives 404 draft-not-found', schema: {type: string}}
       responses:
         "200":
           description: The discarded draft.
@@ -1234,6 +1236,7 @@ paths:
       security: [{token: [ingest]}]
       parameters:
         - *selectedDraft
+        - *seenDraft
         - {name: new-version, in: query, description: 'Make a version even if only S3 attributes have changed, also by an earlier commit. Requires cluster version 6', schema: {type: boolean, default: false}}
         - {name: skip-lost, in: query, description: 'Leave out the writes whose list of changes is lost', schema: {type: boolean, default: false}}
       responses: *edited
@@ -2162,6 +2165,7 @@ components:
         length: {type: integer}
         root: {type: string}
         dataset: {$ref: '#/components/schemas/AddedVersion'}
+        pinned: {type: boolean, description: Present if it has made a version or a plain pin. Whether that is still live.}
         warning: {type: string, description: Present while its root is spread over fewer hosts or zones than usual.}
         error: {$ref: '#/components/schemas/Problem'}
     Edit:
@@ -2212,6 +2216,8 @@ components:
         changes: {type: integer, description: 'Like bytes, counts a path more than once until its writes are merged.'}
         bytes: {type: integer}
         health: {enum: [healthy, degraded, unavailable]}
+        id: {type: integer, description: For If-Match. It changes when the draft is committed or discarded.}
+        default: {type: boolean, description: In a listing. Whether a commit or a discard that names no draft takes this one.}
     DraftChanges:
       type: object
       required: [changes]

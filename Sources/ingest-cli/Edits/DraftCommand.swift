@@ -74,7 +74,7 @@ struct DraftCommand: AsyncParsableCommand {
         @Argument(help: "Dataset name.")
         var name: String
 
-        @Option(help: "The draft to delete. Default: the dataset's only draft.")
+        @Option(help: "The draft to delete. Default: api.default-draft, or else the only draft.")
         var draft: String?
 
         @OptionGroup var rootOptions: RootOptions

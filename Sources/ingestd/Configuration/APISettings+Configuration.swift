@@ -16,6 +16,7 @@ extension APISettings {
         lockLimit = configuration.lockLimit
         undoLimit = configuration.undoLimit
         defaultUndoWindow = configuration.defaultUndoWindow
+        defaultDraft = configuration.defaultDraft
         imports = configuration.imports
         corsOrigins = configuration.corsOrigins
         listing = configuration.listing

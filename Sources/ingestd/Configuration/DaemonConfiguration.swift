@@ -83,6 +83,7 @@ struct DaemonConfiguration: Sendable {
     var lockLimit: Duration
     var undoLimit: Duration?
     var defaultUndoWindow: Duration?
+    var defaultDraft: String?
     var removedDataFactor: Int
     private static let century = Duration.seconds(3_153_600_000)
     var auditRetention: Duration
@@ -147,6 +148,12 @@ struct DaemonConfiguration: Sendable {
         defaultUndoWindow =
             values.text(.defaultUndoWindow).isEmpty
             ? nil : try values.duration(.defaultUndoWindow, in: undoWindows)
+        let draft = values.text(.defaultDraft)
+        guard draft.isEmpty || Draft.isValidName(draft) else {
+            throw ConfigurationError.value(
+                .defaultDraft, given: draft, allowed: "the name of a draft, such as s3")
+        }
+        defaultDraft = draft.isEmpty ? nil : draft
         removedDataFactor = try values.integer(.removedDataFactor, in: 0...1_000_000)
         let name = values.text(.peerName)
         peerName = name.isEmpty ? machineName : name

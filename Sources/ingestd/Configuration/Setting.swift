@@ -72,6 +72,12 @@ struct Setting: Sendable {
             Undo window of an HTTP removal that has no keep-for parameter, such as 24h.
             Empty: such a removal deletes immediately.
             """)
+    static let defaultDraft = Setting(
+        name: "api.default-draft", defaultValue: "",
+        help: """
+            The draft that a commit or a discard takes if it names none, such as s3.
+            Empty: the dataset's only draft, which may be that of a running job.
+            """)
     static let undoLimit = Setting(
         name: "api.max-keep-for", defaultValue: "",
         help: """
@@ -272,7 +278,8 @@ struct Setting: Sendable {
 
     private static let general = [
         listen, tlsCertificate, tlsKey, tokenFile, apiNames, idleTimeout, uploadLease, maxUploads,
-        requestRate, defaultUndoWindow, undoLimit, removedDataFactor, compatibilityListen,
+        requestRate, defaultUndoWindow, undoLimit, defaultDraft, removedDataFactor,
+        compatibilityListen,
         corsOrigins, peerName,
         zone, hostTag,
         clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdUser, etcdPasswordFile,

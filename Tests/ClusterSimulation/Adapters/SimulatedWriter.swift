@@ -18,7 +18,7 @@ final class SimulatedWriter: Adapter {
 
     init(_ plan: CommitMachine.Plan, in daemon: SimulatedDaemon) {
         self.daemon = daemon
-        machine = CommitMachine(plan, gracePeriod: SimulatedDaemon.gracePeriod)
+        machine = CommitMachine(plan)
         packer = ShardPacker(limit: plan.options.shardLimitByteCount)
         files = SimulatedSpool(plan, in: daemon)
     }

@@ -15,6 +15,7 @@ from durability.concurrent_writes import Writers, listen_on, put_parts_together
 from durability.journal import NO_CHECKPOINTS
 from forms import random_bytes
 from operations.checks_status import metrics
+from wire import API
 
 # Too few for a merge.
 WRITE_COUNT = 5
@@ -23,8 +24,8 @@ SERIES_SECONDS = 1.5
 # Each peer copies its audit entries and other facts at most this often, however many writes there are.
 FACT_SECONDS = 5
 # (commands, syncs on all three peers), without those of etcd and of checkpoints.
-REPLICA_BUDGETS = {'upload': (4, 11), 'edit': (4, 7), 'put': (1, 6), 'part': (1, 10)}
-CODED_BUDGETS = {'upload': (6, 18), 'edit': (6, 10), 'put': (1, 6), 'part': (1, 13)}
+REPLICA_BUDGETS = {'upload': (4, 11), 'edit': (4, 7), 'keyed': (4, 10), 'put': (1, 6), 'part': (1, 10)}
+CODED_BUDGETS = {'upload': (6, 18), 'edit': (6, 10), 'keyed': (4, 10), 'put': (1, 6), 'part': (1, 13)}
 # For three servers of four disks and 8+4. Each file that a holder stores has one signed receipt.
 REFERENCE_BUDGETS = {
     'put': {'commands': 1, 'syncs': 20, 'files': 25, 'directories': 0, 'spools': 0, 'requests': 4, 'receipts': 5},
@@ -141,6 +142,10 @@ def expect_budgets(bench, redundancy, budgets):
             'upload': lambda number: cluster.add(dataset(f'upload {number}', 3 * MIB), shard_size=8 * MIB),
             'edit': lambda number: put(
                 api, {f'{number}': random_bytes(f'edit {number}', 16_000)}, name='edited', target='/'
+            ),
+            'keyed': lambda number: put(
+                API(api.host, api.port, [('Idempotency-Key', number)]),
+                {f'{number}': random_bytes(f'keyed {number}', 16_000)}, name='edited', target='/', draft='job'
             ),
             'put': lambda number: s3.request('PUT', f'bucket/{number}', body=random_bytes(f'put {number}', 16_000)),
             'part': lambda number: s3.put_part(

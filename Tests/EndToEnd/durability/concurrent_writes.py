@@ -53,8 +53,8 @@ class Writers:
                 return
             key = f'key{next(self._numbers)}'
             try:
-                # A write that is applied twice would fail its own condition.
-                client.request('PUT', f'bucket/{key}', headers={'if-none-match': '*'}, body=random_bytes(key, 2000))
+                # A conditional write would not be forwarded.
+                client.request('PUT', f'bucket/{key}', body=random_bytes(key, 2000))
                 self.stored.append(key)
             except Refused as refusal:
                 self.failures.append(refusal)

@@ -117,6 +117,8 @@ private struct Clocks: PeerNetwork {
 
     let lags: [String: Int64?]
 
+    func endCalls(to peer: PeerID) {}
+
     func clusterInfo(at address: String) throws -> ClusterInfo {
         guard let lag = lags[address] else { throw Unreachable() }
         var info = ClusterInfo(cluster: "", endpoints: [], isManaged: true)
