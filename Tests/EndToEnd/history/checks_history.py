@@ -1,0 +1,51 @@
+"""Concurrent clients under hangs, kills, failed disks and lost messages, in the manner of Jepsen (RFC 0042)."""
+import collections
+import os
+
+from calls import call
+from catalog import mark
+from daemon import expect
+from datasets.checks_edits import put
+from forms import Entry, add
+from history import judge, sites
+from history.clients import VERSIONS, Workload
+from history.nemesis import Nemesis
+from standing import CORRUPTION, DISK_FAULTS, FAILED_REQUESTS, expects_errors
+
+
+def run_history(bench, site):
+    first = site.nodes[0]
+    expect(first.direct_s3.request('PUT', '/objects').status == 200, 'cannot create the bucket')
+    put(first.daemon.api, {'seed': b'seed'}, name='job', target='/')
+    expect(add(first.daemon.api, [Entry('seed', b'seed')], name=VERSIONS).root, 'cannot add the first version')
+    call(first.daemon.api, 'PUT', f'/catalog/{VERSIONS}/tags/kept', version=1)
+    workload = Workload(bench, site)
+    nemesis = Nemesis(bench, site, workload)
+    faults = nemesis.faults[:3] if bench.is_reduced else bench.random.sample(nemesis.faults, len(nemesis.faults))
+    if names := os.environ.get('HISTORY_FAULTS'):
+        faults = [getattr(nemesis, name) for name in names.split(',')]
+    for fault in faults:
+        nemesis.run(fault)
+    judge.apply_freezes(workload.history, site, nemesis.freezes)
+    judge.expect_linearizable(workload.history)
+    judge.expect_versions(workload.history, first.daemon)
+    outcomes = collections.Counter(operation.outcome for operation in workload.history)
+    bench.note = f'{dict(outcomes)}, {nemesis.forwarded_count:.0f} forwarded'
+    return nemesis
+
+
+@expects_errors(CORRUPTION, DISK_FAULTS, FAILED_REQUESTS)
+@mark('full', reduced=True)
+def the_history_of_a_standalone_daemon_is_linearizable(bench):
+    with sites.standalone(bench) as site:
+        run_history(bench, site)
+
+
+@expects_errors(CORRUPTION, DISK_FAULTS, FAILED_REQUESTS)
+@mark('full', reduced=True)
+def the_history_of_a_cluster_is_linearizable(bench):
+    with sites.three_peers(bench) as site:
+        expect(run_history(bench, site).forwarded_count, 'no write was forwarded')
+
+
+CHECKS = [the_history_of_a_standalone_daemon_is_linearizable, the_history_of_a_cluster_is_linearizable]

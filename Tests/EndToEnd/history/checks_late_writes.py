@@ -1,0 +1,126 @@
+"""Requests that wait in a daemon that hangs, and peers that wait for it (RFC 0042)."""
+import contextlib
+import signal
+import socket
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from calls import call, with_token
+from catalog import mark
+from cluster import MIB, Cluster, copies
+from cluster_version import expect_newest_version
+from daemon import eventually, expect
+from durability.concurrent_writes import listen_on
+from forms import random_bytes
+from release_fixtures import as_holder_of, require_tokens
+from uploads.checks_resume import Resumable
+from wire import Exchange
+
+# Above the daemon's threshold for a stall.
+STALL_SECONDS = 3
+
+
+@contextlib.contextmanager
+def frozen(daemon):
+    daemon.process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        daemon.process.send_signal(signal.SIGCONT)
+
+
+def send_put(s3, key, content):
+    """Returns the exchange, whose response is not read yet."""
+    exchange = Exchange(s3.api, 'PUT', f'/data/{key}', [('Content-Length', len(content))], keeps_open=True)
+    exchange.send(content)
+    return exchange
+
+
+def status_of(exchange):
+    with exchange:
+        return exchange.answer().status
+
+
+def a_stalled_daemon_drops_only_the_writes_of_closed_connections(bench):
+    daemon = bench.make_daemon()
+    s3, = listen_on([daemon])
+    daemon.start()
+    s3.request('PUT', 'data')
+
+    def half_closed(key):
+        exchange = send_put(s3, key, b'content')
+        exchange.socket.shutdown(socket.SHUT_WR)
+        return exchange
+    with frozen(daemon):
+        abandoned, awaited = half_closed('abandoned'), send_put(s3, 'awaited', b'content')
+        time.sleep(STALL_SECONDS)
+    statuses = [status_of(abandoned), status_of(awaited)]
+    time.sleep(0.1)
+    statuses.append(status_of(half_closed('later')))
+    expect(statuses == [503, 200, 200], 'the statuses are %s', statuses)
+    expect((keys := list(s3.objects('data'))) == ['awaited', 'later'], 'the bucket has %s', keys)
+    daemon.stop()
+
+
+@mark('ci')
+def a_peer_that_was_marked_down_applies_no_earlier_request(bench):
+    """An upload that is still arriving survives, and a peer that has forwarded one stops waiting."""
+    content = random_bytes('outage', 3 * MIB)
+    cluster = Cluster(bench, environment={'INGESTD_CLUSTER_COPIES': '2'})
+    s3, healthy_s3, _ = listen_on(cluster.peers)
+    with cluster, ThreadPoolExecutor() as pool:
+        hung, healthy, _ = cluster.peers
+        expect_newest_version(hung)
+        s3.request('PUT', 'data')
+        arriving, forwarded = (Resumable(hung, filename=name, **copies(2)) for name in ('arriving', 'forwarded'))
+        (upload := arriving.begin_patch(0, len(content), is_last=True)).send(content[:MIB])
+        through_healthy = Resumable(healthy, path=forwarded.path)
+        expect(through_healthy.patch(0, b'forwarded').status == 204, 'the part was not forwarded')
+        idle = s3.api.connect()
+        with frozen(hung):
+            waiting = send_put(s3, 'key', b'late')
+            stuck = pool.submit(through_healthy.patch, 9, b'', is_last=True)
+            eventually(lambda: healthy.states()[hung.id] == 'down', 'the peer is not marked down')
+            eventually(stuck.done, 'the forwarded request outlasts its peer')
+            expect(stuck.result().status == 503, 'the forwarded request got %s', stuck.result())
+            healthy_s3.request('PUT', 'data/key', body=b'acknowledged')
+        expect((status := status_of(waiting)) == 503, 'the request that waited in the socket got %d', status)
+        cluster.expect_up()
+        with idle, idle.makefile('rb') as stream:
+            idle.sendall(s3.api.head('DELETE', '/data/key', keeps_open=True))
+            response = stream.read()
+        expect(response.startswith(b'HTTP/1.1 503'), 'a connection from before the outage got %s', response)
+        expect((found := s3.request('GET', 'data/key').body) == b'acknowledged', 'the key has %s', found)
+        with upload:
+            upload.send(content[MIB:])
+            response = upload.answer()
+        expect(response.status == 200, 'the upload that was arriving got %s', response)
+        healthy.expect_reads(response.headers['upload-root'], content)
+        expect(not forwarded.head()[1], 'the forwarded request has completed its upload late')
+        expect(forwarded.patch(9, b'', is_last=True).status == 200, 'a new request cannot complete it')
+
+
+@mark('ci')
+def a_revocation_ends_the_uploads_that_wait(bench):
+    """But not those of a token that only the coordinator's file has."""
+    cluster = Cluster(bench, peers=2)
+    require_tokens(bench, cluster.peers)
+    other, coordinator = cluster.peers
+    (path := bench.directory / 'more-tokens').touch(mode=0o600)
+    path.write_text((bench.directory / 'tokens').read_text() + (local := 'token-of-the-coordinator-alone') + '\n')
+    coordinator.environment['INGESTD_API_TOKEN_FILE'] = str(path)
+    with cluster:
+        expect_newest_version(coordinator)
+        token = call(coordinator.api, 'POST', '/tokens', name='feed', scopes='ingest').json
+        revoked, kept = (Resumable(as_holder_of(coordinator, one), filename='f') for one in (token['token'], local))
+        coordinator.kill()
+        eventually(lambda: 'waiting' in other.api.get_json(revoked.path), 'the upload does not wait')
+        call(other.api, 'DELETE', '/tokens/' + token['id'])
+        eventually(lambda: 'waiting' not in other.api.get_json(revoked.path), 'the upload outlives its token')
+        cluster.start()
+        expect(with_token(coordinator, local).request('HEAD', kept.path).status == 200, 'the other upload has ended')
+
+
+CHECKS = [
+    a_stalled_daemon_drops_only_the_writes_of_closed_connections,
+    a_peer_that_was_marked_down_applies_no_earlier_request, a_revocation_ends_the_uploads_that_wait]

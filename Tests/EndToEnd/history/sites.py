@@ -1,0 +1,94 @@
+"""The installations of the history test. Every connection to a daemon passes through a `Link`."""
+import contextlib
+import re
+import shutil
+import subprocess
+
+from cluster_version import expect_newest_version
+from daemon import CheckSkipped, eventually, expect
+from disks.servers import Server, Servers
+from history.links import Link
+from manual import examples
+from ports import free_port
+from wire import API, WireError
+
+SETTINGS = {
+    'INGESTD_CLUSTER_COPIES': '2', 'INGESTD_TIMERS_LIVENESS': '1s', 'INGESTD_TIMERS_DISK_PROBE': '1s',
+    'INGESTD_TIMERS_CONNECT': '5s', 'INGESTD_TIMERS_VOTERS': '1s'}
+
+
+class Node:
+    """A daemon that is not started yet, with fixed ports."""
+
+    def __init__(self, daemon):
+        self.daemon, api, s3 = daemon, free_port(), free_port()
+        daemon.arguments += ['--listen', f'127.0.0.1:{api}']
+        daemon.environment |= SETTINGS | {'INGESTD_S3_LISTEN': f'127.0.0.1:{s3}'}
+        self.api, self.s3, self.peer = Link(api), Link(s3), None
+        self.direct_s3 = API('127.0.0.1', s3)
+        if address := getattr(daemon, 'address', None):
+            self.peer = Link(int(address.rpartition(':')[2]))
+            daemon.environment['INGESTD_CLUSTER_ADVERTISE'] = f'127.0.0.1:{self.peer.port}'
+
+    def arrivals(self, tag):
+        return self.api.arrivals[tag] + self.s3.arrivals[tag]
+
+
+class Site:
+    """`routes`: the ways in which clients connect, each as the API ports that they are given and an S3 port."""
+
+    def __init__(self, nodes, cluster=None):
+        self.nodes, self.cluster = nodes, cluster
+        self.routes = [([node.api.port], node.s3.port) for node in nodes]
+
+
+@contextlib.contextmanager
+def standalone(bench):
+    node = Node(Server(bench, 3, '--copies', 2))
+    node.daemon.start().expect_disks()
+    yield Site([node])
+    node.daemon.stop()
+
+
+@contextlib.contextmanager
+def three_peers(bench):
+    """Clients use one peer's address, a list of all three, and the manual's load balancer."""
+    cluster = Servers(bench, peers=3, disks=2)
+    site = Site(nodes := [Node(peer) for peer in cluster.peers], cluster)
+    with cluster, _balancer(bench, nodes) as balanced:
+        cluster.expect_voters(3)
+        for peer in cluster.peers:
+            expect_newest_version(peer)
+        for first in range(3):
+            site.routes.append(([node.api.port for node in nodes[first:] + nodes[:first]], nodes[first].s3.port))
+        site.routes += [balanced] * 2
+        yield site
+
+
+@contextlib.contextmanager
+def _balancer(bench, nodes):
+    if not (program := shutil.which('haproxy') or shutil.which('/usr/sbin/haproxy')):
+        raise CheckSkipped('haproxy is not installed; run Scripts/prerequisites haproxy')
+    api, s3 = free_port(), free_port()
+    recipe, = examples('docs/operations/three-servers.md', 'One address for S3 clients and browsers', ['haproxy'])
+    recipe = recipe.replace(' check-ssl verify none port 9094', '')
+    recipe = recipe.replace('bind :9094', f'bind 127.0.0.1:{api}').replace('bind :9099', f'bind 127.0.0.1:{s3}')
+    for name, node in zip(('one', 'two', 'three'), nodes, strict=True):
+        recipe = recipe.replace(f'{name}:9094', f'127.0.0.1:{node.api.port}')
+        recipe = recipe.replace(f'{name}:9099', f'127.0.0.1:{node.s3.port} port {node.api.port}')
+    expect(not re.search(r'\b909\d\b|bind :', recipe), 'the recipe has an unknown address:\n%s', recipe)
+    # The probe has no Host header otherwise, which only a daemon with tokens accepts.
+    recipe = recipe.replace('GET /readyz', 'GET /readyz\n    http-check send hdr Host localhost')
+    (path := bench.directory / 'haproxy.cfg').write_text(recipe)
+    process = subprocess.Popen([program, '-db', '-q', '-f', path], stderr=subprocess.DEVNULL)
+
+    def is_ready():
+        expect(process.poll() is None, 'haproxy refuses this configuration:\n%s', recipe)
+        with contextlib.suppress(WireError):
+            return API('127.0.0.1', api).get('/readyz').status == 200
+    try:
+        eventually(is_ready, 'the load balancer does not respond')
+        yield [api], s3
+    finally:
+        process.kill()
+        process.wait()
