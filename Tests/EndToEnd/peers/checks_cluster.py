@@ -761,9 +761,8 @@ def an_upload_is_not_done_while_only_lost_peers_have_a_part_of_it(bench):
         lost = next(peer for peer in others if peer.shard_paths)
         lost.kill()
         coordinator.expect_states({**dict.fromkeys(cluster.ids, 'up'), lost.id: 'down'})
-        time.sleep(1.1)     # the grace period
         refused = upload.patch(3 * MIB, content[3 * MIB:], is_last=True)
-        expect(refused.status == 503 and 'lost' in refused.json['message'], 'a part of it is lost, and the answer is %s', refused)
+        expect(refused.status == 503 and 'are down' in refused.json['message'], 'a part of it is lost, and the answer is %s', refused)
         cluster.start()
         coordinator.expect_states(dict.fromkeys(cluster.ids, 'up'))
         offset, *_ = upload.head()
