@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Saves data directories written by release 0.4.0 or later, and checks that another build finds everything in them.
+"""Saves data directories written by release 0.6.0 or later, and checks that another build finds everything in them.
 
     Tests/EndToEnd/release_fixtures.py DIRECTORY_OF_RELEASED_PROGRAMS VERSION
 
@@ -17,6 +17,7 @@ import types
 
 import release_datasets
 import release_features
+import release_peers
 import release_servers
 from bench import Bench
 from calls import bearer, call, with_token
@@ -114,6 +115,7 @@ def populate_completely(bench, daemons):
     expect(answer.status == 204, 'cannot start the upload with a base: %s', answer)
     manifest['uploads']['version'] = {'path': upload.path, 'offset': upload.head()[0], 'token': 'uploader'}
     manifest['servers'] = release_servers.populate(bench, daemons[0])
+    manifest['job'] = release_peers.add_job_draft(daemons)
     add_datasets(bench, daemons, manifest)
     paths = [*LISTINGS, '/datasets', *release_datasets.LISTINGS, *release_servers.LISTINGS]
     manifest['listings'] = {path: daemons[0].api.get_lines(path) for path in paths}
@@ -161,6 +163,8 @@ def expect_usable(bench, daemons, manifest):
     daemon = daemons[0]
     if saved := manifest.get('servers'):
         release_servers.expect_complete(bench, daemon, saved)
+    if 'job' in manifest:
+        release_peers.commit_job_draft(bench, daemon)
     if saved := manifest.get('datasets'):
         for peer in daemons:
             release_datasets.expect_contents(peer, saved)
@@ -223,19 +227,26 @@ def generate(bench, version):
     for peer in cluster.peers:
         release_servers.initialize(peer, '--cluster', '--secret-file', cluster.secret_file)
 
-    def fill(daemons):
+    def await_start(daemons):
         expect_newest_version(daemons[0])
         eventually(
             lambda: sum(disk['state'] == 'up' for disk in daemons[0].api.get_lines('/disks')) == 3 * len(daemons),
             'the disks are not up')
-        manifest = populate_completely(bench, daemons)
-        release_servers.save_copies_of_the_state(daemons[0])
-        return manifest
-    manifest = fill([daemon.start()])
+    await_start([daemon.start()])
+    manifest = populate_completely(bench, [daemon])
+    release_servers.save_copies_of_the_state(daemon)
     daemon.stop()
     pack(daemon.directory.parent, manifest, FOLDER / f'{version}-standalone.tar.xz')
     with cluster:
-        manifest = fill(cluster.peers)
+        await_start(cluster.peers)
+        release_peers.rotate(cluster, 'add', 'use', 'drop')
+        await_start(cluster.peers)
+        manifest = populate_completely(bench, cluster.peers)
+        release_peers.rotate(cluster, 'add', 'use')
+        await_start(cluster.peers)
+        release_servers.save_copies_of_the_state(cluster.peers[0])
+        cluster.peers[-1].kill()
+        release_peers.expect_waiting(cluster.peers[0], manifest)
     pack(cluster.directory, manifest, FOLDER / f'{version}-cluster.tar.xz')
 
 

@@ -7,7 +7,9 @@ import subprocess
 import urllib.parse
 
 import archives
+import packages
 import release_datasets
+import release_peers
 import release_servers
 from calls import call
 from catalog import mark
@@ -18,7 +20,7 @@ from durability.checks_restore import run
 from client import Client
 from cluster import Cluster, VotingCluster, copies, dataset, entries, expect_in_time
 from cluster_version import NEWEST_VERSION, active_version, expect_newest_version
-from daemon import CheckSkipped, eventually, expect, is_index
+from daemon import CheckSkipped, InputMissing, eventually, expect, is_index
 from forms import add
 from release_fixtures import (
     add_datasets, expect_listings, expect_usable, files_of, populate, require_tokens, serve_s3, unpack)
@@ -28,7 +30,7 @@ from trees import read_tree
 
 HOLD_BACK = 'INGESTD_CLUSTER_MAX_VERSION'
 # The highest cluster version of each release.
-RELEASES = {'0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4, '0.5.0': 5}
+RELEASES = {'0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4, '0.5.0': 5, '0.6.0': 6}
 # Those whose fixtures store shards in the data directory.
 RELEASES_WITHOUT_DISKS = [release for release, version in RELEASES.items() if version < 4]
 RELEASES_WITH_DISKS = [release for release in RELEASES if release not in RELEASES_WITHOUT_DISKS]
@@ -129,6 +131,7 @@ def standalone_fixture(bench, release):
     return daemon, unpack(f'{release}-standalone', daemon.directory)
 
 
+@mark('ci')
 def a_released_standalone_directory_opens_verifies_and_resumes(bench):
     for release in RELEASES_WITHOUT_DISKS:
         daemon, manifest = standalone_fixture(bench, release)
@@ -141,6 +144,7 @@ def a_released_standalone_directory_opens_verifies_and_resumes(bench):
         run(daemon, 'state', 'check')
 
 
+@mark('ci')
 def a_released_standalone_directory_is_restored_and_rebuilt(bench):
     for release in RELEASES_WITHOUT_DISKS:
         restore_and_rebuild(bench, release)
@@ -164,6 +168,7 @@ def restore_and_rebuild(bench, release):
     expect(has_records_of(version, [daemon]), 'version %d wrote a new record format', version)
 
 
+@mark('ci')
 def released_records_rebuild_versions_drafts_and_attributes(bench):
     daemon, manifest = standalone_fixture(bench, '0.3.0')
     forget_state(daemon)
@@ -177,14 +182,17 @@ def released_records_rebuild_versions_drafts_and_attributes(bench):
     run(daemon, 'state', 'check')
 
 
+@mark('ci')
 def released_cluster_directories_open_verify_and_resume(bench):
     open_cluster_fixture(bench, '0.1.0')
 
 
+@mark('ci')
 def released_cluster_directories_keep_their_fragments_and_versions(bench):
     open_cluster_fixture(bench, '0.2.0')
 
 
+@mark('ci')
 def released_cluster_directories_keep_their_drafts_attributes_and_owners(bench):
     open_cluster_fixture(bench, '0.3.0')
 
@@ -211,6 +219,7 @@ def server_fixture(bench, release):
     return daemon, manifest
 
 
+@mark('ci')
 def a_released_server_opens_and_loads_its_backup_and_export(bench):
     for release in RELEASES_WITH_DISKS:
         daemon, manifest = server_fixture(bench, release)
@@ -227,6 +236,7 @@ def a_released_server_opens_and_loads_its_backup_and_export(bench):
         daemon.stop()
 
 
+@mark('ci')
 def a_released_cluster_that_has_imported_gives_its_state_to_a_peer(bench):
     open_cluster_with_disks(bench, '0.4.0')
 
@@ -234,6 +244,21 @@ def a_released_cluster_that_has_imported_gives_its_state_to_a_peer(bench):
 @mark('ci')
 def a_released_cluster_with_tls_keeps_its_amended_attributes(bench):
     open_cluster_with_disks(bench, '0.5.0')
+
+
+@mark('ci')
+def a_released_cluster_continues_its_rotation_and_its_waiting_upload(bench):
+    open_cluster_with_disks(bench, '0.6.0')
+
+
+def expect_upload_waits(cluster, manifest):
+    """Starts only the first peer, so that the upload's coordinator stays down."""
+    try:
+        cluster.etcd.start()
+        release_peers.expect_waiting(cluster.peers[0].start(), manifest)
+        cluster.peers[0].stop()
+    finally:
+        cluster.etcd.kill()
 
 
 def open_cluster_with_disks(bench, release):
@@ -244,6 +269,8 @@ def open_cluster_with_disks(bench, release):
     for peer in cluster.peers:
         release_servers.use_tls(peer)
     verify_export(cluster.peers[0], cluster.directory)
+    if RELEASES[release] >= 6:
+        expect_upload_waits(cluster, manifest)
     forget_state(last := cluster.peers[-1])
     with cluster:
         expect(any('installed a state snapshot' in line for line in last.log), 'the peer needed no snapshot')
@@ -284,8 +311,9 @@ def expect_disks_up(daemon, count):
 
 
 def released_daemon():
-    if not (directory := os.environ.get('INGEST_RELEASED_BIN')):
-        raise CheckSkipped('INGEST_RELEASED_BIN does not name a directory with the programs of a release')
+    cached = packages.CACHE / 'releases' / [*RELEASES][-1]
+    if not (directory := os.environ.get('INGEST_RELEASED_BIN') or cached.is_dir() and cached):
+        raise InputMissing('no released programs; run Scripts/build-released, or set INGEST_RELEASED_BIN')
     return str(pathlib.Path(directory) / 'ingestd')
 
 
@@ -480,5 +508,6 @@ CHECKS = [
     a_released_server_opens_and_loads_its_backup_and_export,
     a_released_cluster_that_has_imported_gives_its_state_to_a_peer,
     a_released_cluster_with_tls_keeps_its_amended_attributes,
+    a_released_cluster_continues_its_rotation_and_its_waiting_upload,
     a_held_back_standalone_peer_can_be_downgraded, a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer,
     the_released_client_adds_lists_gets_prunes_and_mirrors, a_mirror_follows_a_rollback_from_and_to_the_release]
