@@ -85,7 +85,7 @@ def read_options():
     return options
 
 
-def report(results, core, options):
+def report(results, core, options, rotation=()):
     """Prints each result as it arrives and then a summary. Returns the exit status."""
     start, found = time.monotonic(), collections.defaultdict(list)
     unfinished = {check.name for check in core}
@@ -100,7 +100,7 @@ def report(results, core, options):
     if options.deadline is not None:
         print(f'left out: {len(found[LEFT_OUT])} checks of the rotation did not fit before the deadline')
     for result in found[FAILED]:
-        tier = 'ci' if any(check.name == result.name and check.is_reduced for check in core) else 'full'
+        tier = 'ci' if any(check.name == result.name and check.is_reduced for check in [*core, *rotation]) else 'full'
         print(f'To rerun: {rerun_command(result.name, tier, options)}')
     skipped = found[SKIPPED] + found[NO_INPUT]
     print(f'{len(found[PASSED])} passed, {len(found[FAILED])} failed, {len(skipped)} skipped')
@@ -131,7 +131,8 @@ def report_times(results):
 def rerun_command(name, tier, options):
     # `--tier full` would also select its larger workloads.
     words = ['--tier', tier] if tier == 'ci' or options.has_full_workloads else []
-    words += ['--bin', os.path.relpath(options.bin, REPOSITORY), '--seed', str(options.seed), '--only', f'^{name}$']
+    programs = options.bin.relative_to(REPOSITORY) if options.bin.is_relative_to(REPOSITORY) else options.bin
+    words += ['--bin', str(programs), '--seed', str(options.seed), '--only', f'^{name}$']
     return shlex.join(['Tests/EndToEnd/run.py', *words])
 
 
@@ -162,7 +163,7 @@ def main():
     count = f'{len(checks)} checks' + (f' and up to {len(rotation)} of the rotation' if rotation else '')
     print(f'{count}, {options.jobs} at a time, daemon {options.daemon}, seed {options.seed}', flush=True)
     with contextlib.closing(run_checks(checks, options, rotation, deadline)) as results:
-        return report(results, checks, options)
+        return report(results, checks, options, rotation)
 
 
 if __name__ == '__main__':

@@ -8,6 +8,8 @@ import catalog
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 RECENT_COMMITS = 20
+# A regression in these guarantees loses data, so it must not wait for the rotation.
+ALWAYS_CHECKED = ('Durable', 'Once and not late', 'Fault tolerant', 'Corruption detected', 'Upgradable')
 
 
 def guarantees():
@@ -18,17 +20,23 @@ def guarantees():
 
 
 def core(checks):
-    """The default tier, the reduced forms, and the ci tier's checks of guarantees."""
-    listed = set().union(*guarantees().values())
-    return [
-        check for check in catalog.select(checks, 'ci', '')
-        if check.tier == 'default' or check.is_reduced or check.name in listed]
+    """The default tier, and checks of the ci tier that complete the coverage of the guarantees."""
+    available = catalog.select(checks, 'ci', '')
+    names = {check.name for check in available if check.tier == 'default'}
+    for heading, listed in guarantees().items():
+        candidates = sorted(listed & {check.name for check in available})
+        if heading in ALWAYS_CHECKED:
+            names.update(candidates)
+        elif not listed & names:
+            names.update(candidates[:1])
+    return [check for check in available if check.name in names]
 
 
 def rotation(checks, seed, changed_modules):
     """The other checks that the debug build can run: those of changed modules first, and otherwise shuffled."""
     in_core = {check.name for check in core(checks)}
-    others = [check for check in checks if check.name not in in_core and not check.needs_release_build]
+    forms = {check.name: check for check in checks + catalog.select(checks, 'ci', '')}
+    others = [check for check in forms.values() if check.name not in in_core and not check.needs_release_build]
     random.Random(seed).shuffle(others)
     return sorted(others, key=lambda check: check.function.__module__ not in changed_modules)
 

@@ -134,6 +134,7 @@ def an_interrupted_put_resumes_over_a_newer_version(bench):
         expect(found == wanted, 'the dataset has %s', found)
 
 
+@mark('ci')
 def mistakes_and_dry_runs_change_nothing(bench):
     tree = write(bench.directory / 'tree', {'f': b'f'})
     file = write(tree / 'dir', {'g': b'g'}) / 'g'

@@ -1,6 +1,7 @@
 """ingest-cli warns about commands that would lose or hide data, and can repeat those that were interrupted."""
 import subprocess
 
+from catalog import mark
 from cli.checks_client_datasets import documents, numbers, write
 from cli.checks_resume_client import CountingProxy
 from client import DONE, LOCAL, NO_SPACE, PARTIAL, REFUSED, VERIFICATION_FAILED, Client
@@ -82,6 +83,7 @@ def a_comma_in_a_pattern_is_reported_and_grants_nothing(bench):
     daemon.stop()
 
 
+@mark('ci')
 def a_conditional_upload_survives_a_lost_response(bench):
     file = write(bench.directory / 'tree', {'f': b'f'}) / 'f'
     with bench.daemon() as daemon, CountingProxy(daemon) as proxy:
@@ -119,6 +121,7 @@ def a_conditional_add_of_several_paths_can_be_repeated(bench):
         client.run(*words, status=REFUSED)
 
 
+@mark('ci')
 def a_mirror_keeps_what_was_written_at_the_destination(bench):
     file = write(bench.directory / 'tree', {'f': b'f'}) / 'f'
     with bench.daemon() as first, bench.daemon() as second:

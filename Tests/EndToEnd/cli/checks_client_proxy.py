@@ -83,6 +83,7 @@ def serving(handler, daemon):
             server.shutdown()
 
 
+@mark('ci')
 def the_client_adapts_to_a_body_limit_under_a_prefix(bench):
     source, archive = bench.directory / 'file', bench.directory / 'file.car'
     with bench.daemon() as daemon, serving(ReverseProxy, daemon) as proxy:

@@ -4,6 +4,7 @@ import json
 import subprocess
 import urllib.parse
 
+from catalog import mark
 from cluster import Cluster, copies
 from daemon import expect
 from forms import Entry, add, random_bytes
@@ -46,6 +47,7 @@ def curl_adds_files_to_a_dataset(bench):
     expect_root(bench, last['cid'], {'first': b'text', 'dir/small': b'text', 'dir/large': files['large']})
 
 
+@mark('ci')
 def concurrent_edits_of_a_stack_through_three_peers_all_succeed(bench):
     files = {'base/%d' % number: b'%d' % number for number in range(1100)}
     with Cluster(bench, peers=3) as cluster:

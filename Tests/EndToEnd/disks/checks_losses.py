@@ -50,6 +50,7 @@ def expect_cheap_read(daemon, path, content):
 
 
 @expects_errors(CORRUPTION)
+@mark('ci')
 def a_recovery_keeps_the_readable_files_of_a_damaged_dataset(bench):
     with server(bench, 3, '--erasure', '2+1', environment=SETTINGS) as daemon:
         damaged = DamagedDataset(bench, daemon.api, 'damaged')
@@ -66,7 +67,7 @@ def a_recovery_keeps_the_readable_files_of_a_damaged_dataset(bench):
 
 
 @expects_errors(CORRUPTION)
-@mark('full')
+@mark('full', release_build=True)
 def indexes_of_several_files_are_recovered_from_the_disks_of_a_release(bench):
     """Both have three files of equal lengths, and the second boundary is in the skeleton."""
     if released_version() < 4:

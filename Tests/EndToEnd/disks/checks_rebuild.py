@@ -53,6 +53,7 @@ def lose_state(daemon):
 
 
 @expects_errors(DISK_FAULTS)
+@mark('ci')
 def a_lost_data_directory_is_rebuilt_in_place_from_the_disks(bench):
     with server(bench, 12, '--erasure', '8+2') as daemon:
         roots = fill(daemon)

@@ -177,6 +177,7 @@ def a_debian_source_tarball_and_a_wheel_give_the_root_of_kubo(bench):
             expect(found == kubo_root(kubo, bench.directory / kind), 'the %s gives %s', kind, found)
 
 
+@mark('ci')
 def later_members_replace_and_link_to_earlier_ones(bench):
     archive = write(bench, 'a.tar', make_tar(
         ('d/f', b'first'), ('e/g', b'other'), ('hard', tarfile.LNKTYPE, 'd/f'), ('d/f', b'second'),
