@@ -10,7 +10,6 @@ from client import Client
 from datasets.checks_edits import parts
 from forms import add
 from history.linearizability import ANY, FAILED, OK, UNKNOWN, Operation
-from s3_requests import etag_of
 from wire import API, WireError
 
 # In the draft of a bucket, which is committed now and then.
@@ -88,11 +87,14 @@ class Workload:
             operation.end = time.monotonic()
         return None if response.cut else response
 
-    def _s3_write(self, route, key, method, expected=ANY):
-        """An SDK repeats the request. S3 has no idempotency key, so each attempt is an operation of its own."""
-        headers, value = [], None
-        if expected is not ANY:
-            headers = [('If-Match', f'"{etag_of(expected.encode())}"') if expected else ('If-None-Match', '*')]
+    def _s3_write(self, route, key, method, read=None):
+        """An SDK repeats the request. S3 has no idempotency key, so each attempt is an operation of its own.
+
+        read: The write applies only if the key is as this operation found it.
+        """
+        headers, value, expected = [], None, read.value if read else ANY
+        if read:
+            headers = [('If-Match', read.etag) if read.value else ('If-None-Match', '*')]
         for _ in range(ATTEMPTS):
             with self._operation(key, 'write', expected=expected) as operation:
                 operation.value = value = value or (operation.tag if method == 'PUT' else None)
@@ -113,7 +115,7 @@ class Workload:
     def s3_put_if(self, route, generator):
         read = self.s3_get(route, generator, generator.choice(OBJECT_KEYS))
         if read.outcome == OK:
-            self._s3_write(route, read.key, 'PUT', expected=read.value)
+            self._s3_write(route, read.key, 'PUT', read)
 
     def s3_get(self, route, generator, key=None):
         with self._operation(key or generator.choice((*OBJECT_KEYS, JOB_KEY)), 'read', outcome=FAILED) as operation:
@@ -121,6 +123,7 @@ class Workload:
             if response and response.status in (200, 404):
                 operation.outcome = OK
                 operation.value = response.body.decode() if response.status == 200 else None
+                operation.etag = response.headers.get('etag', '')
         return operation
 
     def http_put(self, route, generator):

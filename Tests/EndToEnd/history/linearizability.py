@@ -1,9 +1,10 @@
 """Checks the history of one key against a register, by Wing and Gong's search with Lowe's memoization."""
+import collections
 import dataclasses
 import math
 
 OK, FAILED, UNKNOWN = 'ok', 'failed', 'unknown'
-ANY = object()
+ANY, UNSEEN = object(), object()
 
 
 @dataclasses.dataclass(eq=False)
@@ -24,6 +25,7 @@ class Operation:
     end: float = math.inf
     returned: float = math.inf
     detail: str = ''
+    etag: str = ''
 
     def apply(self, state):
         """[the next state], or [] if this result is impossible in `state`."""
@@ -43,30 +45,57 @@ class Operation:
 
 def find_violation(history):
     """None if the history is linearizable, and otherwise the first operation that no order can include."""
-    seen_values = {op.value for op in history if op.kind == 'read' and op.outcome == OK}
-    seen_values |= {op.expected for op in history if op.kind == 'write'}
-    has_refusals = any(op.kind == 'refused' for op in history)
-    operations = sorted(
-        (op for op in history if op.outcome == OK or op.outcome == UNKNOWN and op.kind == 'write'
-         and (has_refusals or op.value in seen_values)), key=lambda op: op.start)
-    required = [op for op in operations if op.outcome == OK]
-    first = (frozenset(), None)
-    stack, visited, furthest = [first], {first}, None
+    required = sorted((op for op in history if op.outcome == OK), key=lambda op: op.end)
+    optional = _optional_writes(history)
+    # For the required operations that are done and the state, the sets of optional ones that have led there.
+    visited = collections.defaultdict(list)
+    stack, furthest = [(0, frozenset(), None, -math.inf)], 0
     while stack:
-        done, state = stack.pop()
-        waiting = [op for op in required if op not in done]
-        if not waiting:
+        done, used, state, now = stack.pop()
+        if any(other <= used for other in visited[done, state]):
+            continue
+        visited[done, state].append(used)
+        first = (~done & done + 1).bit_length() - 1
+        if first == len(required):
             return None
-        due = min(waiting, key=lambda op: op.end)
-        furthest = due if furthest is None or due.end > furthest.end else furthest
-        # An operation with an unknown outcome is optional, but cannot follow one that began after its end.
-        now = max((op.start for op in done), default=-math.inf)
-        candidates = [op for op in operations if op not in done and op.start <= due.end and op.end >= now]
+        furthest, due = max(furthest, first), required[first].end
+        ready = {
+            number: op for number, op in enumerate(required[first:], first)
+            if op.start <= due and not done >> number & 1}
+        # An optional write cannot follow an operation that began after its end.
+        available = [op for op in optional if op not in used and op.start <= due and op.end >= now]
+        expiry = available[0].end if available else math.inf
         # A possible operation that changes nothing loses no order if it goes first.
-        reads = [op for op in candidates if op.kind != 'write' and op.apply(state)]
-        for op in reads[:1] or sorted(candidates, key=lambda op: op.outcome == OK):
-            for following in op.apply(state):
-                if (step := (done | {op}, following)) not in visited:
-                    visited.add(step)
-                    stack.append(step)
-    return furthest
+        reads = [number for number, op in ready.items() if op.kind != 'write' and op.start <= expiry and op.apply(state)]
+        if not reads:
+            for op in _enabling_writes(available, ready.values(), state):
+                stack.append((done, used | {op}, op.value, max(now, op.start)))
+        for number in reads[:1] or reversed(ready):
+            for following in ready[number].apply(state):
+                stack.append((done | 1 << number, used, following, max(now, ready[number].start)))
+    return required[furthest]
+
+
+def _optional_writes(history):
+    """The writes with an unknown outcome, by their end. Values that no operation has seen become equal."""
+    seen = {op.value for op in history if op.kind == 'read' and op.outcome == OK}
+    seen |= {op.expected for op in history} | {None}
+    writes = [
+        op if op.value in seen else dataclasses.replace(op, value=UNSEEN)
+        for op in history if op.outcome == UNKNOWN and op.kind == 'write']
+    return sorted(writes, key=lambda op: op.end)
+
+
+def _enabling_writes(available, ready, state):
+    """The optional writes that make another operation possible, or that may be too late after the next one.
+
+    Of equal ones, only the first to end is needed.
+    """
+    latest = max(op.start for op in ready)
+    blocked = [op for op in (*ready, *available) if not op.apply(state)]
+    distinct = {}
+    for op in available:
+        if op.apply(state) and (op.end < latest or any(other.apply(op.value) for other in blocked)):
+            # One that starts after the end of another excludes that one.
+            distinct.setdefault((op.value, op.expected, max(op.start, available[0].end)), op)
+    return distinct.values()
