@@ -49,28 +49,31 @@ extension ServiceClient {
     ///
     /// - Parameter peers: IDs of peers to treat as failed.
     package func forEachUnavailableFile(
-        in root: CID, path: [[UInt8]], without peers: [String],
+        in root: CID, path: [[UInt8]], without peers: [String], onlyLost: Bool = false,
         _ body: (UnavailableFile) throws -> Void
     ) async throws {
         try await forEachUnavailableFile(
-            at: Self.target("unavailable", root, path), without: peers, body)
+            at: Self.target("unavailable", root, path), without: peers, onlyLost: onlyLost, body)
     }
 
     /// Streams the unreadable files that a draft has written.
     package func forEachUnavailableFile(
         inDraft draft: String, of dataset: DatasetAddress, without peers: [String],
+        onlyLost: Bool = false,
         _ body: (UnavailableFile) throws -> Void
     ) async throws {
         let query = QueryString.encode(Self.items(draft, of: dataset))
-        try await forEachUnavailableFile(at: "/drafts/unavailable?" + query, without: peers, body)
+        try await forEachUnavailableFile(
+            at: "/drafts/unavailable?" + query, without: peers, onlyLost: onlyLost, body)
     }
 
     private func forEachUnavailableFile(
-        at target: String, without peers: [String], _ body: (UnavailableFile) throws -> Void
+        at target: String, without peers: [String], onlyLost: Bool,
+        _ body: (UnavailableFile) throws -> Void
     ) async throws {
         let failed = peers.isEmpty ? "" : "&without=" + escaped(peers.joined(separator: ","))
         let response = try await requiringSupport {
-            try await execute(request(.GET, target + failed))
+            try await execute(request(.GET, target + failed + (onlyLost ? "&lost=true" : "")))
         }
         var pieces = response.body.makeAsyncIterator()
         var partial: [UInt8] = []
@@ -112,6 +115,13 @@ extension ServiceClient {
                 ErrorDocument(
                     .upgradeRequired,
                     "the daemon at \(address) is too old to locate files; upgrade it"))
+        } catch ClientError.refused(let document)
+            where document.message.contains("parameter 'lost'")
+        {
+            throw ClientError.refused(
+                ErrorDocument(
+                    .upgradeRequired,
+                    "the daemon at \(address) is too old to tell which files are lost; upgrade it"))
         }
     }
 

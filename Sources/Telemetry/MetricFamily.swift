@@ -16,6 +16,7 @@ package enum MetricFamily: String, CaseIterable, Sendable {
     case shortShards = "ingestd_shards_short"
     case damagedCopies = "ingestd_copies_damaged"
     case scrubEnd = "ingestd_scrub_end_timestamp_seconds"
+    case verifiedSince = "ingestd_verified_timestamp_seconds"
     case certificateEnd = "ingestd_certificate_end_timestamp_seconds"
     case backupTime = "ingestd_backup_timestamp_seconds"
     case health = "ingestd_health"
@@ -90,6 +91,8 @@ package enum MetricFamily: String, CaseIterable, Sendable {
             "Shards waiting for this peer to add a replica. Sum over peers for the cluster total."
         case .damagedCopies: "Corrupt or missing replicas on this peer."
         case .scrubEnd: "Unix time of the last completed scrub; 0 if none."
+        case .verifiedSince:
+            "Unix time since which every shard file on this peer has been verified; 0 if unknown."
         case .certificateEnd: "Unix time at which the API certificate expires; 0 without TLS."
         case .backupTime: "Unix time of the latest scheduled backup; 0 if none."
         case .health: "1 for the current cluster state: healthy, degraded or unavailable."

@@ -16,7 +16,7 @@ extension StatusCommand {
         if let draft {
             let dataset = DatasetAddress(argument.description, owner: rootOptions.owner)
             try await client.forEachUnavailableFile(
-                inDraft: draft, of: dataset, without: failed, show)
+                inDraft: draft, of: dataset, without: failed, onlyLost: lost, show)
         } else {
             let path = try await ContentPath(argument) {
                 let found = try await client.resolvePath($0, owner: rootOptions.owner)
@@ -24,9 +24,15 @@ extension StatusCommand {
                 return found
             }
             try await client.forEachUnavailableFile(
-                in: path.root, path: path.names, without: failed, show)
+                in: path.root, path: path.names, without: failed, onlyLost: lost, show)
         }
         let subject = draft.map { "draft \($0) of \(argument)" } ?? "\(argument)"
+        if lost {
+            guard count > 0 else {
+                return Console.shared.printError("no file of \(subject) is lost")
+            }
+            throw CommandOutcome(.partial, "\(subject) has lost \(count.counting("path"))")
+        }
         let condition = without.isEmpty ? "" : " without \(without.joined(separator: ", "))"
         guard count == 0 else {
             throw CommandOutcome(

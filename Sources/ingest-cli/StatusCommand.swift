@@ -12,13 +12,14 @@ struct StatusCommand: AsyncParsableCommand {
             Examples:
               ingest-cli status
               ingest-cli status photos --wait 10m
+              ingest-cli status photos --lost
               ingest-cli status photos --files --without peer2
               ingest-cli status photos --files --draft s3
             """)
 
     @Argument(
         help:
-            "Dataset name or root CID; with --files, optionally followed by /path. Default: the whole cluster."
+            "Dataset name or root CID; with --files or --lost, optionally followed by /path. Default: the whole cluster."
     )
     var cid: RawArgument?
 
@@ -32,8 +33,11 @@ struct StatusCommand: AsyncParsableCommand {
     @Flag(help: "Refresh every two seconds until interrupted.")
     var watch = false
 
-    @Flag(help: "List the files that cannot be read. Exit with 3 if there are any.")
+    @Flag(help: "List the files that cannot be read now. Exit with 3 if there are any.")
     var files = false
+
+    @Flag(help: "Like --files, but omit the files that an offline peer or disk could bring back.")
+    var lost = false
 
     @Option(
         help: ArgumentHelp(
@@ -41,7 +45,8 @@ struct StatusCommand: AsyncParsableCommand {
             valueName: "name"))
     var without: [String] = []
 
-    @Option(help: "With --files: check the files that this draft of the dataset has written.")
+    @Option(
+        help: "With --files or --lost: check the files that this draft of the dataset has written.")
     var draft: String?
 
     @OptionGroup var rootOptions: RootOptions
@@ -51,18 +56,23 @@ struct StatusCommand: AsyncParsableCommand {
     private static let interval = Duration.seconds(2)
 
     func validate() throws {
-        if !without.isEmpty, !files { throw ValidationError("--without requires --files.") }
-        if draft != nil, !files { throw ValidationError("--draft requires --files.") }
-        if files, cid == nil {
-            throw ValidationError("--files requires a dataset name or root CID.")
+        if lost, !without.isEmpty {
+            throw ValidationError("--lost cannot be combined with --without; use --files.")
         }
-        if files, watch || wait != nil {
-            throw ValidationError("--files cannot be combined with --wait or --watch.")
+        if !without.isEmpty, !files { throw ValidationError("--without requires --files.") }
+        guard files || lost else {
+            if draft != nil { throw ValidationError("--draft requires --files or --lost.") }
+            return
+        }
+        let flag = lost ? "--lost" : "--files"
+        if cid == nil { throw ValidationError("\(flag) requires a dataset name or root CID.") }
+        if watch || wait != nil {
+            throw ValidationError("\(flag) cannot be combined with --wait or --watch.")
         }
     }
 
     func run() async throws {
-        if files, let cid {
+        if files || lost, let cid {
             return try await service.withDatasetClient {
                 try await listUnavailableFiles(of: cid, from: $0)
             }

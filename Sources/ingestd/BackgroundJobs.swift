@@ -22,6 +22,7 @@ struct BackgroundJobs {
         scrubber = try Scrubber(
             peer.transfers, bytesPerSecond: configuration.scrubBytesPerSecond,
             period: configuration.scrubPeriod)
+        peer.report(scrubber)
         repairer = Repairer(peer, reader: reader, scrubber: scrubber, budget: budget)
         compactor = Compactor(
             peer.commits, reader: reader, budget: budget, interval: timers.housekeeping)

@@ -19,6 +19,14 @@ def delete_files(disks, cids):
         path.unlink()
 
 
+def corrupt_sector(disks, cid, offset):
+    for path in (path for disk in disks for path in disk.glob(f'shards/{cid}.*')):
+        path.chmod(0o600)
+        with path.open('r+b') as file:
+            file.seek(offset // 512 * 512)
+            file.write(b'\xee' * 512)
+
+
 class DamagedDataset:
     """It has more than 1,024 blocks, so that a later version shares its layer."""
 
@@ -34,13 +42,17 @@ class DamagedDataset:
     def lose_shards(self, disks):
         """The first one, and the last one, which has the top directories. The daemons must be stopped.
 
-        A third one keeps all data fragments but the last, and so the files that are in them.
+        A third one keeps all data fragments but the last, and so the files that are in them. A fourth one loses its
+        parity and one sector.
         """
         for shard in self._shards[0], self._shards[-1]:
             delete_files(disks, {shard['cid'], *re.findall(r'bafy\w+', json.dumps(shard['peers']))})
         partial = self._shards[2]
         kept = int(partial['erasure'].partition('+')[0]) - 1
         delete_files(disks, {holder['file'] for holder in partial['peers'] if holder['fragment'] >= kept})
+        files = {holder['fragment']: holder['file'] for holder in self._shards[3]['peers']}
+        delete_files(disks, {file for number, file in files.items() if number > kept})
+        corrupt_sector(disks, files[0], 10_000)
 
     def note_what_can_be_saved(self, client):
         eventually(lambda: client.run('status', self.name, status=(DONE, PARTIAL))[1], 'the loss is not reported')
@@ -55,6 +67,9 @@ class DamagedDataset:
         """Finishes a pending recovery, and leaves only a complete version."""
         client.run('recovery', 'finish', '--force')
         lost = self.files.keys() - self._saved.keys()
+        eventually(
+            lambda: set(client.run('status', self.name, '--lost', status=PARTIAL)[0].split()) == lost,
+            'the lost files are not those that cannot be saved')
         client.run('rm', *[f'{self.name}/{path}' for path in sorted(lost)])
         eventually(
             lambda: not client.run('status', self.name, status=(DONE, PARTIAL))[1],

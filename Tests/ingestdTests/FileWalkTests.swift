@@ -23,7 +23,7 @@ import Testing
             let index = try await reader.indexes.derived(root: root, layout: pin.upload)
             let walk = SkeletonWalk(index, shards: reader.shards) { _ in
                 visitCount += 1
-                return false
+                return .readable
             } report: { _, cid, _, _ in
                 Issue.record("\(cid) is reported as damaged")
             }

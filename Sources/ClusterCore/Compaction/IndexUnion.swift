@@ -39,7 +39,7 @@ final class IndexUnion: @unchecked Sendable {
             kept.subtracting(rewrite.unreadable), kept.intersection(rewrite.unreadable)
         )
         for shards in [readable, lost] where !shards.isEmpty {
-            for layer in rewrite.options.sources {
+            for layer in rewrite.replaced {
                 guard let root = try await peer.driver.read({ $0.layer(layer)?.root }) else {
                     throw CompactionError.outdated
                 }

@@ -4,8 +4,14 @@ import ShardPlanner
 
 /// The plan for one layer that takes the place of others, without copying a block (RFC 0025).
 package struct LayerRewrite: Equatable, Sendable {
-    /// The options of its upload. Their `sources` are the replaced layers, oldest first.
+    private struct FlatLayout: Equatable {
+        let clusterDAG: CID
+        let liveByteCount: Int
+    }
+
     package let options: UploadOptions
+    /// Oldest first.
+    package let replaced: [UploadID]
     /// The root in the header of its index.
     package let root: CID
     /// The shards of the sources that it keeps, in their order.
@@ -14,6 +20,8 @@ package struct LayerRewrite: Equatable, Sendable {
     package let unreadable: Set<CID>
     /// The stacks to change; `nil` for all that list the sources.
     package let holders: [UploadID]?
+    /// Set if it replaces a flat layout, and with that its layer in every stack.
+    private var layout: FlatLayout?
 
     /// A layer with all shards of adjacent layers of a stack.
     init?(merging layers: [UploadID], of stack: LayerHolder, by peer: PeerID, in state: PinsetState)
@@ -21,6 +29,7 @@ package struct LayerRewrite: Equatable, Sendable {
         guard let root = layers.last.flatMap(state.layer)?.root else { return nil }
         var listed: Set<CID> = []
         self.root = root
+        replaced = layers
         options = UploadOptions(replacing: layers, policy: stack.policy, coordinator: peer)
         shards = layers.flatMap { state.shardCIDs(ofUpload: $0) }.filter {
             listed.insert($0).inserted
@@ -31,14 +40,9 @@ package struct LayerRewrite: Equatable, Sendable {
 
     /// A layer with only the readable shards of another.
     init?(trimming layer: UploadID, of stacks: [UploadID], by peer: PeerID, in state: PinsetState) {
-        guard let root = state.layer(layer)?.root, let stack = stacks.first.flatMap(state.holder)
-        else { return nil }
         let lost = state.unreadableShards(ofLayer: layer)
-        self.root = root
-        options = UploadOptions(replacing: [layer], policy: stack.policy, coordinator: peer)
-        shards = state.shardCIDs(ofUpload: layer).filter { !lost.contains($0) }
-        unreadable = lost
-        holders = stacks
+        let kept = state.shardCIDs(ofUpload: layer).filter { !lost.contains($0) }
+        self.init(replacing: layer, with: kept, of: stacks, by: peer, in: state)
     }
 
     /// A layer with all shards of another, and with new ones that have copies of its blocks.
@@ -46,14 +50,44 @@ package struct LayerRewrite: Equatable, Sendable {
         extending layer: UploadID, with written: [CID], of stacks: [UploadID], by peer: PeerID,
         in state: PinsetState
     ) {
-        guard let root = state.layer(layer)?.root, let stack = stacks.first.flatMap(state.holder)
-        else { return nil }
         let old = state.shardCIDs(ofUpload: layer)
+        let shards = old + Set(written).subtracting(old).sorted()
+        self.init(replacing: layer, with: shards, of: stacks, by: peer, in: state)
+    }
+
+    /// - Parameter stacks: They include the layer itself if it is to change as a flat layout.
+    private init?(
+        replacing layer: UploadID, with shards: [CID], of stacks: [UploadID], by peer: PeerID,
+        in state: PinsetState
+    ) {
+        let flat = stacks.contains(layer) ? state.savedLayout(layer) : nil
+        guard let root = state.layer(layer)?.root,
+            let stack = (flat == nil ? stacks.first : layer).flatMap(state.holder)
+        else { return nil }
+        var options = UploadOptions(replacing: [layer], policy: stack.policy, coordinator: peer)
+        if let flat {
+            // It fails only for more shards than a layout can have.
+            guard !shards.isEmpty, let clusterDAG = try? ListNode.root(of: shards) else {
+                return nil
+            }
+            options.sources = []
+            options.base = layer
+            layout = FlatLayout(
+                clusterDAG: clusterDAG, liveByteCount: flat.liveByteCount ?? flat.payloadByteCount)
+        }
+        self.options = options
         self.root = root
-        options = UploadOptions(replacing: [layer], policy: stack.policy, coordinator: peer)
-        shards = old + Set(written).subtracting(old).sorted()
+        self.shards = shards
+        replaced = [layer]
         unreadable = state.unreadableShards(ofLayer: layer)
         holders = stacks
+    }
+
+    /// Whether it replaces one layer with an unreadable shard, whose index is missing or lost.
+    func replacesUnindexedLayer(in state: PinsetState) -> Bool {
+        guard holders != nil, !unreadable.isEmpty else { return false }
+        guard let index = state.index(ofLayout: replaced[0]) else { return true }
+        return !state.lostShards(ofLayout: index.upload).isEmpty
     }
 
     /// The commands that list the shards in the open upload. Unlike an add, it does not wait for
@@ -64,10 +98,24 @@ package struct LayerRewrite: Equatable, Sendable {
 
     /// The command that completes the uploads of some rewrites, given in the same order.
     package static func switching(_ rewrites: [LayerRewrite], uploads: [UploadID]) -> Command {
-        let switches = zip(rewrites, uploads).map {
-            LayerSwitch(upload: $1, root: $0.root, shardCount: $0.shards.count, holders: $0.holders)
+        var layers: [LayerSwitch] = []
+        var layouts: [LayoutSwitch] = []
+        for (rewrite, upload) in zip(rewrites, uploads) {
+            let count = rewrite.shards.count
+            if let flat = rewrite.layout {
+                layouts.append(
+                    LayoutSwitch(
+                        upload: upload, clusterDAG: flat.clusterDAG, shardCount: count,
+                        liveByteCount: flat.liveByteCount))
+            } else {
+                layers.append(
+                    LayerSwitch(
+                        upload: upload, root: rewrite.root, shardCount: count,
+                        holders: rewrite.holders))
+            }
         }
-        return .catalog(.switchLayers(switches, layouts: [], retiring: []))
+        if layers.isEmpty { return .switchLayouts(layouts, retiring: []) }
+        return .catalog(.switchLayers(layers, layouts: layouts, retiring: []))
     }
 }
 
@@ -92,6 +140,23 @@ extension PinsetState {
     /// layout or a draft write.
     func versionStack(_ id: UploadID) -> LayerHolder? {
         holder(id).flatMap { $0.isFlat || $0.draft != nil ? nil : $0 }
+    }
+
+    /// A holder whose layers can gain the salvaged blocks of lost shards.
+    ///
+    /// That excludes internal drafts, whose parts a completion is about to borrow.
+    func salvageableHolder(_ id: UploadID) -> LayerHolder? {
+        guard let holder = holder(id), holder.draft?.isInternal != true else { return nil }
+        return holder.isFlat && clusterVersion < 7 ? nil : holder
+    }
+
+    /// A version or a pin that may be complete without one of its shards.
+    func trimmableHolder(_ id: UploadID) -> LayerHolder? {
+        guard let holder = salvageableHolder(id), holder.draft == nil else { return nil }
+        guard holder.isFlat else { return holder }
+        // No walk finds the unreachable blocks of a CAR.
+        guard let layout = savedLayout(id), layout.hasOnlyReachableBlocks else { return nil }
+        return layout.liveByteCount ?? .max < layout.payloadByteCount ? holder : nil
     }
 
     /// A layout of a pinned or restorable root.

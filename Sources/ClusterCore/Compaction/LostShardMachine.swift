@@ -53,8 +53,10 @@ package struct LostShardMachine: Sendable {
         let unknown = stacks.filter { verdicts[$0.id] == nil }
         guard unknown.isEmpty else { return examination(of: unknown, in: state) }
         let complete = stacks.filter { verdicts[$0.id]?.isComplete == true && !state.isBase($0.id) }
-        guard let damaged = complete.first.map(damagedLayers) else { return nil }
-        let group = complete.filter { damagedLayers(of: $0) == damaged }
+        // The switch of a flat layout also changes the stacks that list it.
+        guard let first = complete.first(where: \.isFlat) ?? complete.first else { return nil }
+        let damaged = damagedLayers(of: first)
+        let group = first.isFlat ? [first] : complete.filter { damagedLayers(of: $0) == damaged }
         let rewrites = damaged.compactMap {
             LayerRewrite(trimming: $0, of: group.map(\.id), by: coordinator, in: state)
         }
@@ -85,7 +87,8 @@ package struct LostShardMachine: Sendable {
         let previous = unreadable
         unreadable = [:]
         if state.hasClaims, CompactionMachine.isResponsible(coordinator, in: state) {
-            for layer in state.layersWithUnreadableShards {
+            for layer in state.layersWithUnreadableShards
+            where state.isInStack(layer) || state.trimmableHolder(layer) != nil {
                 let shards = state.unreadableShards(ofLayer: layer)
                 if !shards.isEmpty { unreadable[layer] = shards }
             }
@@ -99,7 +102,7 @@ package struct LostShardMachine: Sendable {
             ids.contains(id) && verdict.layers == state.layers(of: id)
                 && changed.isDisjoint(with: verdict.layers)
         }
-        return ids.sorted().compactMap(state.versionStack)
+        return ids.sorted().compactMap(state.trimmableHolder)
     }
 
     private func examination(of stacks: [LayerHolder], in state: PinsetState) -> Step {

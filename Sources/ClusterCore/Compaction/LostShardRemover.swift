@@ -7,7 +7,8 @@ import ShardReading
 
 /// Salvages the readable blocks of lost shards, and performs the steps of a `LostShardMachine`.
 package final class LostShardRemover: BackgroundWorker {
-    /// A salvage walks whole versions, so one that has failed is not repeated at once.
+    /// A salvage walks whole versions, so one that has failed is not repeated at once. Repair gets
+    /// the same time to restore a shard whose blocks are all readable.
     private static let salvageDelayPassCount = 60
 
     package let monitor = WorkerMonitor(name: "layer-repair")
@@ -32,7 +33,7 @@ package final class LostShardRemover: BackgroundWorker {
     package func run() async throws {
         // Kept between passes, so that a version that is added meanwhile costs only its changes.
         var walk: CompletenessWalk?
-        var delays: [FragmentSalvage.Target: Int] = [:]
+        var delays: [ShardSalvage.Target: Int] = [:]
         while true {
             try await Task.sleep(for: interval)
             guard peer.driver.isLogReachable else { continue }
@@ -48,26 +49,28 @@ package final class LostShardRemover: BackgroundWorker {
                 }
             }
             monitor.setBacklog(machine.read(\.backlog))
-            if machine.read(\.hasUnreadableShards) {
-                delays = try await salvage(delayedBy: delays)
-            } else {
-                (walk, delays) = (nil, [:])
-            }
+            if !machine.read(\.hasUnreadableShards) { walk = nil }
+            delays = try await salvage(delayedBy: delays)
         }
     }
 
     /// - Returns: For each target, the number of passes until its next salvage.
-    private func salvage(delayedBy delays: [FragmentSalvage.Target: Int]) async throws
-        -> [FragmentSalvage.Target: Int]
+    private func salvage(delayedBy delays: [ShardSalvage.Target: Int]) async throws
+        -> [ShardSalvage.Target: Int]
     {
-        var next: [FragmentSalvage.Target: Int] = [:]
-        for target in try await peer.driver.read(FragmentSalvage.targets) {
+        var next: [ShardSalvage.Target: Int] = [:]
+        let targets = try await peer.driver.read { [id = peer.id] in
+            ShardSalvage.targets(of: id, in: $0)
+        }
+        for target in targets {
             var delay = delays[target, default: 0] - 1
             if delay < 0 {
                 delay = Self.salvageDelayPassCount
                 try await monitor.attempt("cannot salvage lost shards", log: peer.log) {
                     monitor.setProgress("salvaging \(target.shards.count) shards")
-                    let salvage = FragmentSalvage(target, in: peer, reader: reader, budget: budget)
+                    let salvage = try await ShardSalvage(
+                        target, in: peer, reader: reader, budget: budget)
+                    if delays[target] == nil, try await salvage.isRepairLikely() { return }
                     delay = try await salvage.run() ? .max : 1
                 }
             }

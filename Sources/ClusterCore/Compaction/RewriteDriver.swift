@@ -1,3 +1,4 @@
+import DatasetIndex
 import Multiformats
 import PeerRuntime
 import Pinset
@@ -55,10 +56,19 @@ package final class RewriteDriver {
     ) async throws -> UploadID {
         let id = try await open(rewrite.options).plan.upload
         guard !rewrite.shards.isEmpty else { return id }
-        let index = try await union.index(
-            of: rewrite, newShards: newShards, in: peer, reader: reader)
+        var index: IndexReader?
+        do {
+            index = try await union.index(
+                of: rewrite, newShards: newShards, in: peer, reader: reader)
+        } catch  where error is BlockUnavailable || error is BlockDamaged {
+            // An index of the readable blocks would hide the others if their shard heals, so the
+            // successor of a layer without an index has none either.
+            guard try await peer.driver.read({ rewrite.replacesUnindexedLayer(in: $0) }) else {
+                throw error
+            }
+        }
         for command in rewrite.listing(in: id) { try await peer.driver.perform(command) }
-        try await IndexPublisher(peer).publish(index, for: id)
+        if let index { try await IndexPublisher(peer).publish(index, for: id) }
         return id
     }
 

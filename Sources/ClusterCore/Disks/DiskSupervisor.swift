@@ -242,6 +242,8 @@ final class DiskSupervisor: Sendable {
             try await wakeups.wait(atMost: environment.timers.diskProbe)
         }
         try await checkState(for: disk.label, on: session.workers)
+        try await disk.checkHasFilesOfOriginal(
+            mayBeCopy: state.withLock { $0.takeover.wasContested })
         try await disk.attach()
         try await disk.sweep(isStateNew: isStateNew)
         try await serveReads()

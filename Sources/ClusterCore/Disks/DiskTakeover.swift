@@ -14,6 +14,8 @@ struct DiskTakeover {
     private let timers: Timers
     /// Since when the state has shown the same disk in use elsewhere.
     private var contestedSince: ContinuousClock.Instant?
+    /// Whether it has ever shown that, which makes a copy likely.
+    private(set) var wasContested = false
 
     init(timers: Timers) { self.timers = timers }
 
@@ -23,6 +25,7 @@ struct DiskTakeover {
     ///   dead server.
     mutating func observe(isContested: Bool, at now: ContinuousClock.Instant) -> Bool {
         contestedSince = isContested ? contestedSince ?? now : nil
+        wasContested = wasContested || isContested
         let limit = Self.leaseDuration + (timers.diskProbe + timers.liveness) * 2
         return contestedSince.map { now - $0 >= limit } ?? false
     }

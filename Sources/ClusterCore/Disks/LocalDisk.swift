@@ -60,7 +60,6 @@ struct LocalDisk: Sendable {
 
     /// Records the disk in the state, unless it is there already.
     func attach() async throws {
-        try await checkHasFilesOfOriginal()
         let driver = transfers.driver
         var join = DiskJoin(
             disk: id, owner: label.owner, storageID: label.storageID, path: path,
@@ -95,25 +94,6 @@ struct LocalDisk: Sendable {
                 transfers.log.warning("cannot update the label", metadata: ["error": "\(error)"])
             }
         }
-    }
-
-    /// A disk that moves here has every file that was stored on it, and an older copy of it does
-    /// not. During a recovery, the state may be the older one.
-    private func checkHasFilesOfOriginal() async throws {
-        guard !reconciler.recovery.isPending,
-            let original = try await transfers.driver.read({ [label] in
-                DiskTakeover.original(of: label, in: $0)
-            })
-        else { return }
-        let present = Set(storage.store.copies.map(\.shard))
-        let count = try await transfers.driver.read { [id] state in
-            state.holdings(of: id).copies.count { $0.isGood && !present.contains($0.shard) }
-        }
-        guard count > 0 else { return }
-        throw DiskOffline(
-            path,
-            DiskTakeover.failure(
-                asCopyOf: original, because: "it lacks \(count) of that disk's shard files"))
     }
 
     /// Compares the files with the state, and reports those that are missing.

@@ -90,6 +90,9 @@ package final class LocalPeer: Sendable {
     /// The problems of the data directory and the disks that the state does not show.
     package var diskStatus: DiskStatus { disks.status }
 
+    /// Includes the progress of a scrubber in `diskStatus`.
+    package func report(_ scrubber: Scrubber) { disks.scrubber.withLock { $0 = scrubber } }
+
     /// Makes the blocks of all committed roots findable. Readers call it after a miss.
     package func makeReadable() async throws {
         try await reconciler.makeReadable()

@@ -40,7 +40,7 @@ final class DiskScrubber: BackgroundWorker {
     private let workers: WorkerPool
     private let round: Mutex<ScrubRound>
 
-    private var peer: PeerID { environment.id }
+    var peer: PeerID { environment.id }
     private var driver: any ReplicatedState { environment.driver }
     private var store: ShardStore { environment.storage.store }
     private var log: Logger { environment.log }
@@ -78,7 +78,7 @@ final class DiskScrubber: BackgroundWorker {
     /// requested round continues, so that repeated requests cannot keep it from its last files.
     func begin() {
         round.withLock {
-            if !isRequested.exchange(true, ordering: .relaxed) { $0 = ScrubRound(beganAt: Date()) }
+            if !isRequested.exchange(true, ordering: .relaxed) { $0 = $0.successor(at: Date()) }
         }
         requests.signal()
     }
@@ -96,7 +96,7 @@ final class DiskScrubber: BackgroundWorker {
     }
 
     private func beginRound() {
-        round.withLock { if $0.isOver { $0 = ScrubRound(beganAt: Date()) } }
+        round.withLock { if $0.isOver { $0 = $0.successor(at: Date()) } }
     }
 
     /// Reads until the task is cancelled, which ends it even if a disk hangs.

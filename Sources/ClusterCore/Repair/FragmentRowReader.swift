@@ -90,10 +90,13 @@ struct FragmentRowReader: Sendable {
         }
         guard usable.count < layout.dataCount else { return Array(usable.prefix(layout.dataCount)) }
         let causes = failures.map { "; on \($0.source.holder): \($0.cause)" }
-        throw RepairWorkflow.Failure(
+        var failure = RepairWorkflow.Failure(
             "shard \(shard) needs \(layout.dataCount) readable fragments, found \(usable.count)"
                 + causes.joined(),
             isTransient: failures.contains { $0.cause is BlockUnavailable })
+        failure.isHopeless =
+            !failure.isTransient && !failed.isEmpty && !failed.contains(where: \.isGood)
+        throw failure
     }
 
     private mutating func read<Value: Sendable>(

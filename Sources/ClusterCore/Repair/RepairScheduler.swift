@@ -41,6 +41,8 @@ struct RepairScheduler: Sendable {
     private static let transientDelay = Duration.seconds(10)
     /// Retry delay when some blocks have no intact replica.
     private static let salvageDelay = Duration.seconds(3600)
+    /// A hopeless repair is retried after this long, in case a read error was temporary.
+    private static let suspension = Duration.seconds(7 * 86_400)
 
     private let timers: Timers
     private let movesData: Bool
@@ -52,6 +54,8 @@ struct RepairScheduler: Sendable {
     /// Files whose repair each holder has taken over.
     private var overdue: [PeerID: Set<CID>] = [:]
     private var passes: [PeerID: Pass] = [:]
+    /// Files that cannot be restored, with the sources that have failed.
+    private var suspended: [CID: (sources: ShardHoldings, until: Duration)] = [:]
     /// Batches that no holder has taken yet. An empty one stays until the next scan.
     private var planned: [RepairStage: [PeerID: [RepairJob]]] = [:]
     /// Moves whose source file is still to be dropped.
@@ -134,6 +138,19 @@ struct RepairScheduler: Sendable {
             now + (isTransient ? min(delay, Self.transientDelay) : delay)
     }
 
+    /// Keeps all holders from restoring the job's file until one of its sources changes.
+    mutating func suspend(_ job: RepairJob, in state: PinsetState, at now: Duration) {
+        guard let file = job.shard, let sources = Self.sources(of: file, in: state) else { return }
+        suspended[file] = (sources, now + Self.suspension)
+        planned[.restore] = nil
+    }
+
+    private static func sources(of file: CID, in state: PinsetState) -> ShardHoldings? {
+        state.shard(state.shard(file)?.fragmentOf?.shard ?? file).map {
+            ShardHoldings(of: $0, in: state)
+        }
+    }
+
     // MARK: Planning
 
     private mutating func scanIfDue(_ view: PeerView, in state: PinsetState, at now: Duration) {
@@ -147,6 +164,9 @@ struct RepairScheduler: Sendable {
             pass.isExpedited = pass.isExpedited || isExpedited
             pass.retries = pass.retries.mapValues { $0.filter { !isExpedited && $0.value > now } }
             return pass
+        }
+        suspended = suspended.filter { [isExpedited] file, known in
+            !isExpedited && known.until > now && known.sources == Self.sources(of: file, in: state)
         }
         isExpedited = false
         guard movesData else { return }
@@ -192,9 +212,10 @@ struct RepairScheduler: Sendable {
         if let jobs = planned[stage]?[view.local] { return jobs }
         searchCount += 1
         arrivedMoves.removeAll { !state.isLeaving($0) }
+        let hopeless = stage == .restore || stage == .salvage ? Set(suspended.keys) : []
         let search = RepairSearch(
             by: Set(passes.keys), lost: view.lost, overdue: overdue,
-            skipping: passes.mapValues { $0.skipped(in: stage) }, limit: batchCount)
+            skipping: passes.mapValues { $0.skipped(in: stage).union(hopeless) }, limit: batchCount)
         let jobs = stage.jobs(search, view, after: arrivedMoves, in: state)
         planned[stage] = search.holders.reduce(into: [:]) { $0[$1] = jobs[$1] ?? [] }
         return jobs[view.local] ?? []

@@ -136,5 +136,6 @@ extension RepairWorkflow.Failure {
             ?? Self(
                 "\(cause)", target: remote?.isOfPeer == true ? peer : nil,
                 isTransient: remote?.isPassing == true)
+        if cause is BlockDamaged { isHopeless = true }
     }
 }

@@ -72,6 +72,8 @@ extension RepairWorkflow {
         package let description: String
         let target: PeerID?
         let isTransient: Bool
+        /// The files that are known to be corrupt lack the same data, so a retry would fail too.
+        var isHopeless = false
 
         /// - Parameters:
         ///   - target: The receiving peer, if it was at fault rather than the data sent to it.

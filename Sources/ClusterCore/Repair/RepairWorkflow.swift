@@ -83,6 +83,7 @@ package struct RepairWorkflow: Sendable {
         case .failed(let failure):
             if let target = failure.target { view.avoid(target, at: now) }
             scheduler.postpone(current.job, on: holder, isTransient: failure.isTransient, at: now)
+            if failure.isHopeless { scheduler.suspend(current.job, in: state, at: now) }
             actions.append(.report(.failed(current.job, failure)))
         }
         return actions + startNextJob(in: state, at: now)

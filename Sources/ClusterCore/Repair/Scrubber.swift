@@ -41,6 +41,16 @@ package final class Scrubber: BackgroundWorker {
         disks.withLock { Array($0.values) }.reduce(into: own.state) { $0.add($1.state) }
     }
 
+    /// By the ID of the data directory and of each online disk.
+    package var progress: [String: ScrubProgress] {
+        let all = disks.withLock { $0 }.merging([own.peer: own]) { first, _ in first }
+        let now = Date()
+        return Dictionary(
+            uniqueKeysWithValues: all.map {
+                ($0.description, $1.state.progress(at: now, period: period))
+            })
+    }
+
     /// Begins a round on each disk that has no requested round in progress.
     ///
     /// - Returns: `false` if rounds are disabled.
@@ -70,6 +80,8 @@ package final class Scrubber: BackgroundWorker {
 package struct ScrubRound: Codable, Equatable, Sendable {
     package var beganAt: Date?
     package var endedAt: Date?
+    /// The start of the last earlier round that has ended.
+    var previousStart: Date?
     /// The shard that was read last; they come in the order of their CIDs.
     package var last: String?
     package var byteCount = 0
@@ -78,6 +90,25 @@ package struct ScrubRound: Codable, Equatable, Sendable {
 
     /// Or none has begun.
     var isOver: Bool { beganAt == nil || endedAt != nil }
+
+    /// Every file that is older has been read since then.
+    var verifiedSince: Date? { endedAt == nil ? previousStart : beganAt }
+
+    /// The round that follows or replaces this one.
+    func successor(at start: Date) -> ScrubRound {
+        ScrubRound(beganAt: start, previousStart: verifiedSince)
+    }
+
+    /// - Parameter period: A round may take that long, and the next one starts that much later.
+    func progress(at now: Date, period: Duration) -> ScrubProgress {
+        let limit = 2 * TimeInterval(period.components.seconds) + 86_400
+        return ScrubProgress(
+            verifiedSinceMilliseconds: verifiedSince.map {
+                UInt64(max(0, $0.timeIntervalSince1970) * 1000)
+            },
+            isOverdue: (verifiedSince ?? beganAt).map { now.timeIntervalSince($0) > limit } ?? false
+        )
+    }
 
     /// The sum is over when both rounds are.
     mutating func add(_ other: ScrubRound) {

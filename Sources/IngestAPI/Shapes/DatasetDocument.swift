@@ -35,6 +35,9 @@ package struct DatasetDocument: Equatable, Sendable, Codable {
     package var pendingCompressionShards: Int?
     /// `nil` while the root is unavailable.
     package var toleratedFailures: ToleratedFailures?
+    /// The oldest verification of its shard files, by a scrub or by their write. Absent in lists,
+    /// and if it is unknown.
+    package var verifiedAt: WallTime?
     /// False if the root is tagged, or also belongs to another dataset, pin or owner.
     package var isPrunable = true
 
@@ -51,6 +54,7 @@ package struct DatasetDocument: Equatable, Sendable, Codable {
         case pendingCompressionShards = "pending_compression_shards"
         case shardsByPeer = "shards_by_peer"
         case toleratedFailures = "tolerated_failures"
+        case verifiedAt = "verified_at"
         case isPrunable = "prunable"
     }
 

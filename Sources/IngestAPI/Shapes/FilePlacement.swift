@@ -63,8 +63,11 @@ package struct UnavailableFile: Codable, Equatable, Sendable {
     package var type: String
     /// The unavailable shards that the path needs, as far as they are known.
     package var shards: [String]
+    /// False if an offline holder may bring it back. Releases up to 0.6.0 omit it.
+    package var lost: Bool?
 
-    package init(path: String, cid: String, type: String, shards: [String]) {
+    package init(path: String, cid: String, type: String, shards: [String], lost: Bool? = nil) {
+        self.lost = lost
         self.path = path
         self.cid = cid
         self.type = type

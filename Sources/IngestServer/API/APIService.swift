@@ -113,7 +113,7 @@ package struct APIService: Sendable {
             Self.contentRoutes(
                 of: peer, reader: content, resolver: resolver, listing: settings.listing,
                 metrics: metrics),
-            Self.clusterRoutes(of: peer, views: views, scrubber: scrubber),
+            Self.clusterRoutes(of: peer, views: views, scrubber: scrubber, shards: reader.shards),
             CompactionRoutes(compactor: compactor).routes,
             TokenRoutes(
                 driver: driver, liveness: peer.liveness, versions: peer.versions,
@@ -160,7 +160,7 @@ package struct APIService: Sendable {
     }
 
     private static func clusterRoutes(
-        of peer: LocalPeer, views: StateViews, scrubber: Scrubber
+        of peer: LocalPeer, views: StateViews, scrubber: Scrubber, shards: ShardReader
     ) -> [Route] {
         let (id, driver, liveness) = (peer.id, peer.driver, peer.liveness)
         let monitor = views.monitor
@@ -174,7 +174,8 @@ package struct APIService: Sendable {
             ).routes,
             MaintenanceRoutes(driver: driver, versions: peer.versions, monitor: monitor).routes,
             OperationRoutes(
-                localID: id, localName: peer.settings.name, driver: driver, scrubber: scrubber
+                localID: id, localName: peer.settings.name, driver: driver, scrubber: scrubber,
+                shards: shards
             ).routes,
             ClusterHealthRoutes(monitor: monitor).routes,
             RecoveryRoutes(peer: peer, monitor: monitor).routes,

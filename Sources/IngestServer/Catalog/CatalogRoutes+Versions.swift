@@ -84,7 +84,10 @@ extension CatalogRoutes {
     private func showVersion(_ call: APICall, _: CatalogParameters) async throws -> Response {
         let text = call.secondArgument
         let scope: VersionScope = text == VersionTag.latest ? .pinned : .pinnedOrRemoved
-        return try .json(await document(of: version(text, of: dataset(of: call), in: scope)))
+        let claim = try await version(text, of: dataset(of: call), in: scope)
+        var document = try await document(of: claim)
+        document.pin = try await views.monitor.addingVerification(to: document.pin, of: claim.id)
+        return try .json(document)
     }
 
     private func addVersion(_ call: APICall) async throws -> Response {

@@ -156,11 +156,16 @@ struct CatalogRoutes: Sendable {
     /// Responds with the present state of a dataset.
     private func entry(of dataset: Dataset) async throws -> Response {
         let view = try await views.open()
-        return try .json(
-            await view.read {
-                var assessor = RootAssessor(offline: view.offline)
-                return CatalogEntry($0.dataset(dataset.id) ?? dataset, in: $0, with: &assessor)
-            })
+        var (entry, newest) = try await view.read { state in
+            var assessor = RootAssessor(offline: view.offline)
+            let entry = CatalogEntry(
+                state.dataset(dataset.id) ?? dataset, in: state, with: &assessor)
+            return (entry, state.version(.latest, of: dataset.id)?.id)
+        }
+        if let pin = entry.latest?.pin {
+            entry.latest?.pin = try await views.monitor.addingVerification(to: pin, of: newest)
+        }
+        return try .json(entry)
     }
 
     // MARK: Changing

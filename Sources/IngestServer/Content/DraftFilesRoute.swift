@@ -32,13 +32,13 @@ struct DraftFilesRoute: Sendable {
 
     private func respond(_ call: APICall) async throws -> Response {
         let query = try call.query()
-        try UnavailableFiles.check(query, accepting: ["name", "owner", "draft", "without"])
+        try UnavailableFiles.check(query, accepting: ["name", "owner", "draft", "without", "lost"])
         let parameters = try DraftParameters(
-            parsing: query.filter { $0.name != "without" }, for: .changes)
+            parsing: query.filter { $0.name != "without" && $0.name != "lost" }, for: .changes)
         let dataset = try await catalog.dataset(named: parameters.name ?? "", for: call)
         let draft = try await catalog.draft(named: parameters.draft, of: dataset)
         let without = try await UnavailableFiles.failedPeers(in: call, catalog.driver)
-        return UnavailableFiles.response(to: call) { report in
+        return try UnavailableFiles.response(to: call) { report in
             let outage = try await Outage(reader, without: without)
             if let losses = try await outage.losses(in: draft.writes) {
                 try await list(draft, losses, report)
@@ -48,7 +48,7 @@ struct DraftFilesRoute: Sendable {
     }
 
     /// A write whose list of paths is unreadable appears as the root directory.
-    private func list(_ draft: Draft, _ losses: Outage.Losses, _ report: @escaping Outage.Report)
+    private func list(_ draft: Draft, _ losses: Outage.Losses, _ report: Outage.Report)
         async throws
     {
         let layers = draft.writes.flatMap(\.layers)
@@ -74,7 +74,7 @@ struct DraftFilesRoute: Sendable {
             guard case .put(let entry) = change.action else { continue }
             try await walk(entry.cid, TreePath(change.path.components))
         }
-        if let lostRoot { try await report(lostRoot) }
+        if let lostRoot { try await report.path(lostRoot) }
     }
 
     /// A merge or a commit releases layers, whose blocks then appear to be lost.

@@ -51,11 +51,11 @@ struct FilePlacementRoutes: Sendable {
     }
 
     private func unavailable(_ call: APICall) async throws -> Response {
-        let subject = try await subject(of: call, accepting: ["path", "owner", "without"])
+        let subject = try await subject(of: call, accepting: ["path", "owner", "without", "lost"])
         let without = try await UnavailableFiles.failedPeers(in: call, driver)
-        return UnavailableFiles.response(to: call) {
+        return try UnavailableFiles.response(to: call) {
             try await subject.survey.forEachUnavailable(
-                below: subject.cid, at: subject.path, without: without, $0)
+                below: subject.cid, at: subject.path, without: without, reporting: $0)
         }
     }
 

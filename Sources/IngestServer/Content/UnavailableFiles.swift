@@ -9,6 +9,9 @@ import ShardReading
 
 /// The query and the response of the routes that list unavailable files.
 enum UnavailableFiles {
+    /// Well below the timeouts of clients and proxies.
+    private static let signInterval = Duration.seconds(10)
+
     static func check(_ query: [QueryItem], accepting names: [String]) throws {
         guard let unknown = query.first(where: { !names.contains($0.name) }) else { return }
         throw Problem(
@@ -40,19 +43,34 @@ enum UnavailableFiles {
     }
 
     /// Streams one line for each path that `list` reports.
+    ///
+    /// With `lost=true`, it omits those that may return, and sends empty lines during a long wait.
     static func response(
-        to call: APICall, _ list: @escaping @Sendable (@escaping Outage.Report) async throws -> Void
-    ) -> Response {
+        to call: APICall, _ list: @escaping @Sendable (Outage.Report) async throws -> Void
+    ) throws -> Response {
+        let value = try call.query().last { $0.name == "lost" }.map { $0.value ?? "true" }
+        guard let onlyLost = Bool(value ?? "false") else {
+            throw Problem(.badParameter, "lost must be true or false")
+        }
         let body = ResponseBody { writer in
             var output = writer
             do {
-                try await list {
+                var nextSign = ContinuousClock.now + signInterval
+                let report = Outage.Report { found in
+                    guard found.isLost || !onlyLost else { return }
                     let file = UnavailableFile(
-                        path: String(decoding: $0.path, as: UTF8.self), cid: $0.cid.description,
-                        type: $0.kind.rawValue, shards: $0.shards.map(\.description))
+                        path: String(decoding: found.path, as: UTF8.self),
+                        cid: found.cid.description,
+                        type: found.kind.rawValue, shards: found.shards.map(\.description),
+                        lost: found.isLost)
                     try await output.write(
                         ByteBuffer(bytes: JSONBody.encode(file) + [UInt8(ascii: "\n")]))
+                } progress: {
+                    guard onlyLost, .now >= nextSign else { return }
+                    nextSign = .now + signInterval
+                    try await output.write(ByteBuffer(string: "\n"))
                 }
+                try await list(report)
             } catch {
                 // The status has been sent. The last line gives the cause, and the response is truncated.
                 let line = Problem(error).body(

@@ -25,7 +25,7 @@ struct HealthModel {
         let notes: [[String]] = [
             voterNotes, replicaNotes, placementNotes, recoveryNotes, unknownFileNotes, clockNotes,
             versionNotes, defaultNotes, diskNotes, maintenanceNotes, uploadNotes, importNotes,
-            decompressionNotes, balanceNotes, rotationNotes, encryptionNotes,
+            decompressionNotes, balanceNotes, rotationNotes, encryptionNotes, scrubNotes,
         ]
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
@@ -69,7 +69,8 @@ struct HealthModel {
             shardIssue(
                 .shardsLost, \.lost, "without an intact replica or enough fragments",
                 remedy:
-                    "add the data again from its source, or remove its files; to list the affected pins, run",
+                    "add the data again from its source, or remove the files that `ingest-cli status NAME --lost` "
+                    + "lists; to list the affected pins, run",
                 command: "ingest-cli pin ls -l"),
             shardIssue(
                 .shardsOffline, \.offline, "unreadable",
@@ -199,6 +200,16 @@ struct HealthModel {
         let listed = groups.map { "\($0) on \(labels($1.map(\.peer)))" }.joined(separator: "; ")
         return [
             "the default redundancy differs between peers (\(listed)); see cluster.erasure and cluster.copies"
+        ]
+    }
+
+    private var scrubNotes: [String] {
+        let late = Set(disks.flatMap { ($0.disk.scrubs ?? [:]).filter(\.value.isOverdue).keys })
+        let holders = observed.holders.map(\.peer).filter { late.contains($0.description) }
+        guard !holders.isEmpty else { return [] }
+        return [
+            "the scrub of \(labels(holders)) is far behind storage.scrub-period, so corrupt files can "
+                + "go unnoticed; raise storage.scrub-rate or the period"
         ]
     }
 

@@ -15,6 +15,7 @@ struct HealthMonitor: Sendable {
 
     let localID: PeerID
     let repairProgress: @Sendable () -> RepairProgress
+    private let verification = VerificationTimes()
     private let driver: any ReplicatedState
     private let liveness: LivenessMonitor
     private let clock: LocalClock
@@ -104,6 +105,25 @@ struct HealthMonitor: Sendable {
     /// Members and disks whose replicas this peer cannot read.
     func offlinePeers() async throws -> Set<PeerID> {
         try await reachability(refresh: false).offlineHolders
+    }
+
+    /// Adds when the oldest of a root's shard files was last verified.
+    func addingVerification(to pin: DatasetDocument, of claim: ClaimID?) async throws
+        -> DatasetDocument
+    {
+        let disks = HealthModel(try await reachability(refresh: false)).disks
+        let scrubs = disks.reduce(into: [String: ScrubProgress]()) { all, found in
+            all.merge(found.disk.scrubs ?? [:]) { first, _ in first }
+        }
+        let root = try CID(pin.root)
+        var pin = pin
+        pin.verifiedAt = try await driver.read { [verification] state in
+            let record = claim.flatMap { state.claim($0) }.flatMap { state.record(of: $0) }
+            return (record ?? state.storedRoot(root)).flatMap {
+                verification.time(of: $0, scrubs: scrubs, in: state)
+            }
+        }
+        return pin
     }
 
     func voters(refresh: Bool) async throws -> HealthObservations.Voters {

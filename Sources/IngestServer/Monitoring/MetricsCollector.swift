@@ -67,6 +67,8 @@ struct MetricsCollector: Sendable {
         }
         metrics.set(.activeUploads, slots.takenCount)
         metrics.set(.scrubEnd, seconds: scrubber.state.endedAt?.timeIntervalSince1970 ?? 0)
+        let oldest = scrubber.progress.values.map { $0.verifiedSinceMilliseconds ?? 0 }.min()
+        metrics.set(.verifiedSince, seconds: Double(oldest ?? 0) / 1000)
         metrics.set(.certificateEnd, certificateExpiry() ?? 0)
         metrics.set(.build, 1, labels: [("version", Version.text)])
         metrics.set(.memoryBudget, MemoryBudget.current.byteCount)

@@ -57,7 +57,7 @@ struct DatasetRoutes: Sendable {
             throw Problem(
                 .pinNotFound, "\(cid) is not a pinned root; GET /datasets lists the roots")
         }
-        return found
+        return try await views.monitor.addingVerification(to: found, of: call.claim)
     }
 
     private func overview(_ call: APICall) async throws -> OverviewDocument {

@@ -4,6 +4,7 @@ import IngestAPI
 import Multiformats
 import PeerRuntime
 import Pinset
+import ShardReading
 
 extension ClusterMode {
     /// As the API calls it.
@@ -21,6 +22,7 @@ struct OperationRoutes: Sendable {
     let localName: String
     let driver: any ReplicatedState
     let scrubber: Scrubber
+    let shards: ShardReader
 
     var routes: [Route] {
         [
@@ -53,6 +55,7 @@ struct OperationRoutes: Sendable {
     }
 
     private func beginScrub() throws -> ScrubStatus {
+        shards.forgetFindings()
         guard scrubber.begin() else {
             throw Problem(
                 .conflict, "scrubbing is disabled on this peer because storage.scrub-rate is 0")

@@ -24,6 +24,8 @@ package struct DiskStatus: Codable, Equatable, Sendable {
     /// 0.5.0 report neither this nor `keys`.
     package var encryption: [String: DiskEncryption]?
     package var keys: KeyStatus?
+    /// By the ID of each holder that is online. Releases up to 0.6.0 do not report it.
+    package var scrubs: [String: ScrubProgress]?
 
     package init(
         missingRecordCount: Int = 0, recordError: String? = nil, unknownShardCount: Int = 0,
@@ -40,7 +42,7 @@ package struct DiskStatus: Codable, Equatable, Sendable {
         case recordError = "record_error"
         case recordErrorsByPath = "record_errors_by_path"
         case unknownShardCount = "unknown_shards"
-        case recovery, encryption, keys
+        case recovery, encryption, keys, scrubs
         case waitingPaths = "waiting_paths"
         case rejectedPaths = "rejected_paths"
         case sharedFileSystems = "shared_file_systems"

@@ -92,13 +92,13 @@ extension PinsetState {
         }
     }
 
-    /// The layers of stacks that have a shard which cannot be read now, ascending.
+    /// The flat layouts and the layers of stacks that have a shard which cannot be read now, ascending.
     package var layersWithUnreadableShards: [UploadID] {
         let down = downPeers
         let groups = placements.irregularGroups(orOn: down).filter {
             $0.placement.kind == .data && strength(of: sample(of: $0), offline: down) == 0
         }
-        return Set(groups.flatMap(\.uses.keys)).filter(isInStack).sorted()
+        return Set(groups.flatMap(\.uses.keys)).filter { !holders(ofLayer: $0).isEmpty }.sorted()
     }
 
     /// Whether a version with these options can list the layers of a layout.

@@ -78,7 +78,11 @@ extension PinsetState {
             var layout = pin.layouts.first(where: { $0.upload == old }), layout.layers.isEmpty
         else { throw .compactionOutdated }
         guard item.shardCount >= 1 else { throw .badArgument("a compacted layout needs a shard") }
-        let content = try completeContent(item.upload, shardCount: item.shardCount)
+        // The root has these shards already, so a salvage need not wait for their repair.
+        let inherited = clusterVersion >= 7 ? Set(shardCIDs(ofUpload: old)) : []
+        let content = try completeContent(
+            item.upload, shardCount: item.shardCount, inheriting: inherited)
+        let hasCopies = clusterVersion >= 7 && content.blockCount > layout.blockCount
         try checkClusterDAG(of: item.upload, item.clusterDAG)
         layout.upload = item.upload
         layout.clusterDAG = item.clusterDAG
@@ -86,7 +90,7 @@ extension PinsetState {
         layout.blockCount = content.blockCount
         layout.payloadByteCount = content.payloadByteCount
         // The conversion of a layout that reuses nothing yields one without dead blocks.
-        if layout.liveByteCount != nil || clusterVersion < 4 {
+        if layout.liveByteCount != nil || clusterVersion < 4 || hasCopies {
             layout.liveByteCount = min(item.liveByteCount, content.payloadByteCount)
         }
         return (old, layout)

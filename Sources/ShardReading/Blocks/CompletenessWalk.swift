@@ -56,7 +56,9 @@ package final class CompletenessWalk {
         guard !prefixes.isEmpty else { return false }
         let stack = Stack(index: index, prefixes: prefixes)
         if try await lastLayer(neededBy: [root], in: stack, depth: 0) != nil { return true }
-        if let gap = index.gap { throw gap }
+        // A shard that is known to be unreadable explains the missing block.
+        let skipped = index.layers.flatMap(\.skippedShards)
+        if let gap = index.gap, !unreadable.isSuperset(of: skipped) { throw gap }
         return false
     }
 

@@ -57,16 +57,19 @@ extension DatasetReader {
     /// - Parameters:
     ///   - skipsUnlisted: Skips a block that no layer lists, instead of failing.
     ///   - keepsLocations: The caller stores them, so they must not come from an unchecked index.
+    ///   - unreadable: Receives the error of a node that cannot be read, which is then skipped.
     ///   - entering: Returns `false` to skip a block and everything below it.
     ///   - visit: Receives the verified bytes of every block that is not a leaf.
     /// - Throws: `BlockReadError.notFound` for a block that no layer lists.
     package func walk(
         _ root: CID, skipsUnlisted: Bool = false, keepsLocations: Bool = false,
+        unreadable: (any Error) throws -> Void = { throw $0 },
         entering: (CID) throws -> Bool = { _ in true },
         visit: (IndexedBlock, _ bytes: ByteBuffer?) async throws -> Void
     ) async throws {
         try await openForWalk(keepsLocations ? .checkedWalk : .walk).walk(
-            root, shards: reader.shards, skipsUnlisted: skipsUnlisted, entering: entering,
+            root, shards: reader.shards, skipsUnlisted: skipsUnlisted, unreadable: unreadable,
+            entering: entering,
             visit: visit)
     }
 

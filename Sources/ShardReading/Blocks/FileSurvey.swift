@@ -47,11 +47,13 @@ package struct FileSurvey: Sendable {
         var shares: [CID: Share] = [:]
         var isComplete = true
         let walk = SkeletonWalk(try await openIndex(), shards: reader.shards) { block in
-            guard try seen.insertIfAbsent(SpillKey(block.entry.key), 0) == nil else { return false }
+            guard try seen.insertIfAbsent(SpillKey(block.entry.key), 0) == nil else {
+                return .readable
+            }
             let shard = block.location.shard
             shares[shard, default: Share(shard: shard)].blockCount += 1
             shares[shard]?.byteCount += block.location.byteCount
-            return false
+            return .readable
         } report: { _, _, _, _ in
             isComplete = false
         }
@@ -65,14 +67,14 @@ package struct FileSurvey: Sendable {
     /// Reports the paths below `cid` that are unreadable now, or would be without some peers.
     package func forEachUnavailable(
         below cid: CID, at path: TreePath, without peers: Set<PeerID>,
-        _ body: @escaping Outage.Report
+        reporting report: Outage.Report
     ) async throws {
         let outage = try await Outage(reader, without: peers)
         for layout in pin.retained {
             if try await outage.unreadableShards(of: [layout.upload]).isEmpty { return }
         }
         let losses = try await outage.losses(in: [pin.upload], opening: openIndex)
-        try await losses?.walk(reporting: body)(cid, path)
+        try await losses?.walk(reporting: report)(cid, path)
     }
 
     private func openIndex() async throws -> IndexHandle {

@@ -41,10 +41,9 @@ package struct IndexBackfill: BackgroundWorker {
             var backlog = assigned.count
             monitor.setBacklog(backlog)
             for layout in schedule.due(of: assigned, at: start.duration(to: .now)) {
-                let isBuilt = try await monitor.attempt(
-                    "cannot build a dataset index", log: environment.log
-                ) {
-                    try await build(layout)
+                var isBuilt = false
+                try await monitor.attempt("cannot build a dataset index", log: environment.log) {
+                    isBuilt = try await buildUnlessLost(layout)
                 }
                 if isBuilt {
                     backlog -= 1
@@ -83,6 +82,19 @@ package struct IndexBackfill: BackgroundWorker {
         let copies = state.shard(ofUpload: layout, number: 0)?.copies ?? []
         let holder = copies.lazy.compactMap { state.peer($0.peer) }.first { $0.status == .up }
         return holder?.owner ?? state.firstPeerUp
+    }
+
+    /// - Returns: `false` if a lost shard prevents it, which `health` reports already.
+    private func buildUnlessLost(_ layout: UploadID) async throws -> Bool {
+        do {
+            try await build(layout)
+            return true
+        } catch  where error is BlockUnavailable || error is BlockDamaged {
+            if try await environment.driver.read({ $0.lostShards(ofLayout: layout).isEmpty }) {
+                throw error
+            }
+            return false
+        }
     }
 
     private func build(_ layout: UploadID) async throws {

@@ -14,6 +14,8 @@ struct DerivedIndex: Sendable {
     let reader: IndexReader
     /// The error of the first shard that had to be left out.
     var gap: (any Error)?
+    /// The shards that had to be left out, entirely or in part.
+    var skipped: Set<CID> = []
     /// Otherwise it is in a scratch file.
     var isInMemory = false
 }
@@ -80,6 +82,8 @@ struct IndexDerivation: Sendable {
                 guard skipsUnreadable || unchecked != nil else { throw error }
                 gap = gap ?? error
                 unreadable[shard] = number
+                guard unchecked == nil else { continue }
+                try await add(remnants(of: shard, after: error), shard: number, to: builder)
             }
         }
         if let gap, let unchecked {
@@ -91,7 +95,22 @@ struct IndexDerivation: Sendable {
             }
         }
         let reader = try await storage.workers.run { try builder.finish(root: root, shards: cids) }
-        return DerivedIndex(reader: reader, gap: gap)
+        return DerivedIndex(reader: reader, gap: gap, skipped: Set(unreadable.keys))
+    }
+
+    /// Empty for a shard whose holders are only offline, because the search reads all of its files.
+    private func remnants(of shard: CID, after error: any Error) async throws -> [ScannedBlock] {
+        let environment = shards.environment
+        let (sources, offline) = try await environment.driver.read { state in
+            let lost = state.shard(shard).flatMap { record -> ShardSources? in
+                let isLost = state.strength(of: record, offline: state.failedDisks) == 0
+                guard isLost || error is BlockDamaged else { return nil }
+                return ShardSources(record, in: state, localPeer: environment.peer)
+            }
+            return (lost, environment.downPeers(in: state))
+        }
+        guard let sources else { return [] }
+        return try await ShardExamination(shards, offline: offline).remnants(of: sources)
     }
 
     private func uncheckedIndex() async throws -> StoredIndex? {

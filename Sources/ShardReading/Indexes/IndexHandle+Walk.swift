@@ -10,10 +10,12 @@ extension IndexHandle {
     ///
     /// - Parameters:
     ///   - skipsUnlisted: Otherwise a block that no layer lists is an error.
+    ///   - unreadable: Receives the error of a node that cannot be read, which is then skipped.
     ///   - entering: Returns `false` to skip a block and everything below it.
     ///   - visit: Receives the verified bytes of every block that is not a leaf.
     func walk(
         _ root: CID, shards: ShardReader, skipsUnlisted: Bool = false,
+        unreadable: (any Error) throws -> Void = { throw $0 },
         entering: (CID) throws -> Bool = { _ in true },
         visit: (IndexedBlock, ByteBuffer?) async throws -> Void
     ) async throws {
@@ -28,7 +30,14 @@ extension IndexHandle {
                 walk.skipLinks()
                 continue
             }
-            let found = try await cursor.find(cid, upcoming: { walk.lookahead($0) })
+            let found: (block: IndexedBlock, bytes: ByteBuffer?)?
+            do {
+                found = try await cursor.find(cid, upcoming: { walk.lookahead($0) })
+            } catch  where error is BlockUnavailable || error is BlockDamaged {
+                try unreadable(error)
+                walk.skipLinks()
+                continue
+            }
             guard found != nil || skipsUnlisted else { throw gap ?? BlockReadError.notFound(cid) }
             if mustSupply, let bytes = found?.bytes {
                 try bytes.withUnsafeReadableBytes { try walk.supply($0, for: cid) }

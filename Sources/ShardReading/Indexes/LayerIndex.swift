@@ -111,6 +111,7 @@ final class LayerIndex: Sendable {
 
     var isSearchable: Bool { stored != nil || mayDerive || local != nil }
     var gap: (any Error)? { local?.gap }
+    var skippedShards: Set<CID> { local?.skipped ?? [] }
     /// The upload of the stored index, while lookups use it.
     var storedUpload: UploadID? { local == nil ? stored?.upload : nil }
 

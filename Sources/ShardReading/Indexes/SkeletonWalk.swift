@@ -18,12 +18,16 @@ final class SkeletonWalk {
         var shards: Set<CID> = []
         /// Some blocks could not be located or listed.
         var isIncomplete = false
+        /// No offline holder can bring the path back.
+        var isLost = false
 
         var isEmpty: Bool { shards.isEmpty && !isIncomplete }
 
         func joined(with other: Damage) -> Damage {
             Damage(
-                shards: shards.union(other.shards), isIncomplete: isIncomplete || other.isIncomplete
+                shards: shards.union(other.shards),
+                isIncomplete: isIncomplete || other.isIncomplete,
+                isLost: isLost || other.isLost
             )
         }
     }
@@ -34,8 +38,8 @@ final class SkeletonWalk {
         var isDamaged = false
     }
 
-    /// Called for each block, possibly more than once. Returns whether the block is unavailable.
-    typealias Visit = (IndexedBlock) throws -> Bool
+    /// Called for each block, possibly more than once.
+    typealias Visit = (IndexedBlock) async throws -> Availability
     typealias Report = (TreePath, CID, PathKind, Damage) async throws -> Void
 
     /// The nodes of one file that are remembered for other files.
@@ -43,6 +47,8 @@ final class SkeletonWalk {
 
     /// Otherwise a damaged directory is walked and reported only at its first path.
     var reportsEveryPath = true
+    /// Whether a block that no index lists is lost, rather than in the part that is offline.
+    var isUnlistedLost = false
 
     private let cursor: IndexCursor
     private let scratch: any ScratchSpace
@@ -107,14 +113,19 @@ final class SkeletonWalk {
         }
         var summary = Summary(kind: .directory)
         var damage = inherited
+        // A part that cannot be read hides only its own entries.
+        var cutOff = Damage(shards: inherited.shards, isLost: inherited.isLost)
         var walk = DirectoryWalk(root: cid)
         while true {
             switch try walk.next() {
             case .needBlock(let part):
+                var own = Damage()
                 let bytes =
                     part == cid
-                    ? top : try await node(part, &damage, upcoming: { walk.upcomingLinks($0) })
+                    ? top : try await node(part, &own, upcoming: { walk.upcomingLinks($0) })
+                damage = damage.joined(with: own)
                 if let bytes {
+                    cutOff = cutOff.joined(with: own)
                     try bytes.withUnsafeReadableBytes { try walk.supply($0, for: part) }
                 } else {
                     walk.skipBlock()
@@ -122,7 +133,7 @@ final class SkeletonWalk {
             case .entry(let entry):
                 let child = try await run(
                     entry.cid, at: path.appending(entry, directoryByteCount: top.readableBytes),
-                    inherited: Damage(shards: damage.shards), upcoming: { walk.upcomingLinks($0) })
+                    inherited: cutOff, upcoming: { walk.upcomingLinks($0) })
                 summary.fileCount = min(summary.fileCount + child.fileCount, Int.max / 2)
                 summary.isDamaged = summary.isDamaged || child.isDamaged
             case .done:
@@ -181,10 +192,14 @@ final class SkeletonWalk {
     ) async throws -> ByteBuffer? {
         if let data = cid.identityData { return ByteBuffer(bytes: data) }
         guard let block = try await cursor.locate(cid, upcoming: upcoming) else {
-            damage.isIncomplete = true
+            damage = damage.joined(with: Damage(isIncomplete: true, isLost: isUnlistedLost))
             return nil
         }
-        if try visit(block) { damage.shards.insert(block.location.shard) }
+        let availability = try await visit(block)
+        if availability != .readable {
+            damage.shards.insert(block.location.shard)
+            damage.isLost = damage.isLost || availability == .lost
+        }
         do {
             return try await cursor.find(cid, upcoming: upcoming)?.bytes
         } catch let error

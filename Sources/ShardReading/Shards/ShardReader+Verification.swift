@@ -99,6 +99,7 @@ extension ShardReader {
         }
         var masked: [Int] = []
         var suspects: Set<StoredFile> = []
+        let marked = wrong.isEmpty ? [] : Set(placement.shards.values.flatMap(\.corruptFiles))
         for var pending in Dictionary(grouping: wrong.keys, by: { ranges[$0].shard }).values {
             var search = SuspectSearch()
             while !pending.isEmpty, let excluded = search.next() {
@@ -115,8 +116,17 @@ extension ShardReader {
                 }
                 pending.removeAll(where: retry.intact.contains)
             }
-            for number in pending { suspects.formUnion(wrong[number] ?? []) }
+            for number in pending {
+                let files = wrong[number] ?? []
+                // An examination would otherwise have every intact fragment read a second time.
+                if windows == nil || files.isDisjoint(with: marked) { suspects.formUnion(files) }
+                guard let fetched = try await fetchByRows(ranges[number], at: placement),
+                    let content = try await check([(number, fetched)])[0]
+                else { continue }
+                outcomes[number] = .success(content)
+            }
         }
+        if windows != nil { suspects.subtract(marked) }
         for file in suspects {
             await files.requestInspection(of: file, on: placement.holders[file.peer])
         }

@@ -40,7 +40,13 @@ package struct ShardReader: Sendable {
         var cached: CachedRead?
     }
 
+    static let findingsByteCount = 64 << 20
+
     var environment: ReadEnvironment
+    /// These two are set in the reader of a `ShardExamination`.
+    var windows: FileWindows?
+    var assumedOffline: Set<PeerID> = []
+    let findings = SharedCache<ShardFindings.Key, ShardFindings>(capacity: findingsByteCount)
     let verifier: VerificationQueue
     private let latencies = PeerLatencies()
     private let assembler = RangeAssembler()
@@ -55,6 +61,7 @@ package struct ShardReader: Sendable {
     func placement(of shards: Set<CID>) async throws -> Placement {
         try await environment.driver.read(.applied) { state in
             var placement = Placement()
+            placement.conditions.unreachable = assumedOffline
             for record in shards.compactMap({ state.shard($0) }) {
                 let sources = ShardSources(record, in: state, localPeer: environment.peer)
                 placement.shards[record.description.cid] = sources
@@ -69,6 +76,16 @@ package struct ShardReader: Sendable {
             }
             return placement
         }
+    }
+
+    /// Makes the next examination of each damaged shard read its files again.
+    package func forgetFindings() { findings.removeAll() }
+
+    func read(_ parts: [FileRange], at placement: Placement) async throws -> [FileRangeReader
+        .Outcome]
+    {
+        guard let windows else { return try await files.read(parts, from: placement.holders) }
+        return try await windows.read(parts, at: placement, with: files)
     }
 
     /// Reads the ranges. If a holder is overdue and can be avoided, a second read races the first.
@@ -162,7 +179,7 @@ package struct ShardReader: Sendable {
             owners += repeatElement(number, count: needed.count)
         }
         var hasFailures = false
-        for (part, outcome) in try await files.read(parts, from: placement.holders).enumerated() {
+        for (part, outcome) in try await read(parts, at: placement).enumerated() {
             let number = owners[part]
             switch outcome {
             case .read(let bytes, let cached):

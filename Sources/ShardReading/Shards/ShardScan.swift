@@ -1,21 +1,8 @@
-import DatasetIndex
 import Multiformats
 import NIOCore
 import Pinset
 import ShardPlanner
 import ShardStorage
-
-package struct ScannedBlock: Sendable {
-    package let location: LocatedBlock
-    /// Whether the block belongs in the skeleton.
-    package let isNode: Bool
-    /// What the shard's list names: the block, or its envelope.
-    package let section: CID
-
-    package var envelope: EnvelopeSection? {
-        location.envelopeByteCount.map { EnvelopeSection(cid: section, byteCount: $0) }
-    }
-}
 
 extension ShardReader {
     /// Lists the data blocks of a shard in file order, skipping the contents of large blocks.
@@ -67,9 +54,6 @@ private final class ShardScan {
     /// The sections are not those of the shard.
     struct Mismatch: Error {}
 
-    private static let headByteCount =
-        Varint.maximumByteCount + CID.maximumByteCount + BlockEnvelope.maximumHeaderByteCount
-        + Skeleton.headByteCount
     private static let windowByteCount = 1 << 20
     private static let largeSectionByteCount = 128 << 10
     private static let predictedHeadCount = 32
@@ -117,45 +101,19 @@ private final class ShardScan {
     }
 
     private func nextSection() async throws -> ScannedBlock {
-        let end = min(offset + Self.headByteCount, shard.fileByteCount)
+        let end = min(offset + ScannedBlock.headByteCount, shard.fileByteCount)
         windows = windows.drop { $0.start + $0.bytes.readableBytes < end }
         if windows.first.map({ $0.start > offset }) ?? true { try await loadWindows() }
         guard let window = windows.first else { throw Mismatch() }
-        let block = try window.bytes.withUnsafeReadableBytes {
-            try parse(UnsafeRawBufferPointer(rebasing: $0[(offset - window.start)...]))
+        let parsed = window.bytes.withUnsafeReadableBytes {
+            ScannedBlock(
+                head: .init(rebasing: $0[(offset - window.start)...]), at: offset, in: shard)
         }
+        guard let block = parsed else { throw Mismatch() }
         lastSectionByteCount = block.location.range.upperBound - offset
         isPredictable = block.envelope == nil
         offset += lastSectionByteCount
         return block
-    }
-
-    private func parse(_ head: UnsafeRawBufferPointer) throws -> ScannedBlock {
-        var cursor = ByteCursor(head)
-        // Any head that cannot be parsed is a mismatch.
-        guard let length = try? cursor.count(),
-            length < shard.fileByteCount - offset - cursor.position,
-            let cid = try? cursor.cid(), cid.byteCount <= length
-        else { throw Mismatch() }
-        let byteCount = length - cid.byteCount
-        let start = UnsafeRawBufferPointer(rebasing: head[cursor.position...].prefix(byteCount))
-        guard cid.isEnvelope else {
-            return ScannedBlock(
-                location: LocatedBlock(
-                    cid: cid, shard: shard.cid, offset: offset + cursor.position,
-                    byteCount: byteCount),
-                isNode: Skeleton.includes(cid, head: start, byteCount: byteCount), section: cid)
-        }
-        guard let envelope = BlockEnvelope(parsing: start) else { throw Mismatch() }
-        let location = LocatedBlock(
-            cid: envelope.block, shard: shard.cid, offset: offset + cursor.position,
-            byteCount: envelope.blockByteCount, envelopeByteCount: byteCount)
-        // The blocks of the skeleton are never compressed.
-        let body = UnsafeRawBufferPointer(rebasing: start[envelope.headerByteCount...])
-        let isNode =
-            envelope.method == .none
-            && Skeleton.includes(location.cid, head: body, byteCount: location.byteCount)
-        return ScannedBlock(location: location, isNode: isNode, section: cid)
     }
 
     /// A large block is usually followed by more of the same size, whose heads can be predicted.
@@ -164,7 +122,7 @@ private final class ShardScan {
         let beginsLarge =
             blockCount == 0
             && shard.storedByteCount >= shard.blockCount * Self.largeSectionByteCount
-        let length = isLarge || beginsLarge ? Self.headByteCount : Self.windowByteCount
+        let length = isLarge || beginsLarge ? ScannedBlock.headByteCount : Self.windowByteCount
         let starts = (0..<(isLarge && isPredictable ? Self.predictedHeadCount : 1))
             .map { offset + $0 * lastSectionByteCount }.filter { $0 < shard.fileByteCount }
         let ranges = starts.map {

@@ -29,6 +29,7 @@ struct ShardSources: Sendable {
         let file: StoredFile
         let isGood: Bool
         let isLocal: Bool
+        let byteCount: Int
         /// 0 for a replica.
         let fragment: Int
     }
@@ -50,8 +51,17 @@ struct ShardSources: Sendable {
     }
 
     var peers: Set<PeerID> { Set(all.map(\.file.peer)) }
+    var files: [StoredFile] { all.map(\.file) }
     var corruptFiles: Set<StoredFile> { Set(all.filter { !$0.isGood }.map(\.file)) }
     private var all: [Candidate] { replicas + codings.flatMap(\.fragments) }
+
+    func byteCount(of file: StoredFile) -> Int? { all.first { $0.file == file }?.byteCount }
+
+    /// Whether a range can be read without some holders and files, if the other files are intact.
+    func yields(_ range: Range<Int>, without holders: Set<PeerID>, _ files: Set<StoredFile>) -> Bool
+    {
+        route(under: Conditions(unreachable: holders, excluded: files))?.parts(of: range) != nil
+    }
 
     /// The best files to read from, or `nil` if none is usable.
     func route(under conditions: Conditions) -> ShardRoute? {
@@ -116,7 +126,7 @@ struct ShardSources: Sendable {
             let id = ShardCopyID(shard: cid, generation: copy.generation)
             return Candidate(
                 file: StoredFile(peer: copy.peer, copy: id), isGood: copy.isGood,
-                isLocal: isLocal(copy.peer), fragment: fragment
+                isLocal: isLocal(copy.peer), byteCount: copy.fileByteCount, fragment: fragment
             )
         }
     }

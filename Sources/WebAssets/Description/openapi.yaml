@@ -1221,6 +1221,7 @@ paths:
         - *owner
         - *selectedDraft
         - {name: without, in: query, description: 'Comma-separated peers, hosts or disks to treat as failed. A peer is an ID or a name and includes its disks. A disk is an ID, PEER:PATH or a unique path', schema: {type: string}}
+        - {name: lost, in: query, description: 'Omit the files that an offline holder could bring back. The response can then have empty lines', schema: {type: boolean, default: false}}
       responses:
         "200":
           description: Lines as for /pins/{cid}/unavailable. An empty path means that a write's list of paths is unreadable.
@@ -1403,9 +1404,10 @@ paths:
       parameters:
         - *path
         - *without
+        - {name: lost, in: query, description: 'Omit the files that an offline holder could bring back. The response can then have empty lines', schema: {type: boolean, default: false}}
       responses:
         "200":
-          description: One object with path, cid, type and shards per line. Empty if every file is readable. After an error, the last line is a Problem and the response is truncated.
+          description: One object with path, cid, type, shards and lost per line. Empty if every file is readable. After an error, the last line is a Problem and the response is truncated.
           content: {application/x-ndjson: {}}
         4XX: *failure
         5XX: *unable
@@ -2286,6 +2288,7 @@ components:
         logical_bytes: {type: integer, description: Bytes of file content.}
         stored_bytes: {type: integer, description: Block bytes in its shards after compression and before replication or parity.}
         uncompressed_bytes: {type: integer, description: What stored_bytes would be without compression. Absent unless a shard is compressed.}
+        verified_at: {type: string, format: date-time, description: 'The oldest verification of its shard files, by a scrub or by their write. Absent in lists, and if it is unknown.'}
         pending_compression_shards: {type: integer, description: Shards that compaction has yet to compress or decompress. Absent if there are none.}
         unique_bytes: {type: integer, description: The part of stored_bytes in shards that no other root uses.}
         files: {type: integer, description: Absent if the upload did not count them.}

@@ -114,6 +114,7 @@ function figures({ entry, version, pin, missing }) {
       "Converting": pin.converting_shards && counted(pin.converting_shards, "shard"),
       "Changing compression": pin.pending_compression_shards && counted(pin.pending_compression_shards, "shard"),
       "Survives": pin.tolerated_failures && tolerance(pin.tolerated_failures),
+      "Verified": pin.verified_at && date(pin.verified_at),
       "Owner": pin.owner_name || pin.owner,
       "Author": version?.author && (version.author_name ? `${version.author_name} (${version.author})` : `token ${version.author}`),
       "Added": date(pin.created),

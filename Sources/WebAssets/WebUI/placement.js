@@ -50,7 +50,8 @@ function unavailableList(files) {
   if (files.length === 0) return note("Every file is readable.");
   return make("div", {},
     make("p", {}, make("strong", { class: "alarm" }, "Unavailable files")),
-    make("ul", { class: "scroll" }, files.slice(0, UNAVAILABLE_LIMIT).map((file) => make("li", {}, file.path || "(the root)"))),
+    make("ul", { class: "scroll" }, files.slice(0, UNAVAILABLE_LIMIT).map((file) => make("li", { class: file.lost ? "alarm" : "" }, file.path || "(the root)"))),
+    files.some((file) => file.lost) && note("The marked files are lost. No offline peer or disk can bring them back."),
     files.length > UNAVAILABLE_LIMIT
       && note("The list is truncated. ", make("code", {}, "ingest-cli status ROOT --files"), " prints all of it."));
 }

@@ -99,6 +99,7 @@ extension DatasetCommand {
                 ("name", entry.name), ("owner", entry.ownerName ?? entry.owner ?? ""),
                 ("created", "\(entry.created)"), ("versions", "\(entry.versions)\(removed)"),
                 ("latest", entry.latest.map { "\($0.version) \($0.pin.root)" } ?? ""),
+                ("verified", entry.latest?.pin.verifiedAt?.description ?? ""),
                 ("tags", tags.joined(separator: ", ")),
                 ("drafts", entry.drafts?.joined(separator: ", ") ?? ""),
             ]
@@ -138,6 +139,7 @@ extension DatasetCommand {
                 ("size", pin.sizeText), ("stored", pin.compressionText),
                 ("files", pin.files?.description ?? ""),
                 ("redundancy", "\(pin.redundancy)"), ("health", pin.health),
+                ("verified", pin.verifiedAt?.description ?? ""),
                 ("CID options", version.cidOptions ?? ""),
             ]
             try fields.print()

@@ -120,12 +120,13 @@ struct VerifyCommand: AsyncParsableCommand {
         var blocks = Blocks(client: client, root: root)
         if let from { blocks.peer = try Self.restrict(&table, to: from) }
         if sample != nil || from != nil {
-            var report =
-                if let sample {
-                    try await readSome(sample, of: table, blocks)
-                } else {
-                    try await readEach(root, table, blocks)
-                }
+            var report = VerifyReport(root: table.root, isJSON: service.isJSON)
+            switch (sample, from) {
+            case (let count?, nil):
+                try await TreeSample(root: root, client: client).verify(count: count, into: &report)
+            case (let count?, _): report = try await readSome(count, of: table, blocks)
+            case (nil, _): report = try await readEach(root, table, blocks)
+            }
             var audit = TreeAudit(.nameKnownFaults, of: root, client)
             if !report.faults.isEmpty { try await audit.run(&report) }
             return report
@@ -281,7 +282,7 @@ struct VerifyCommand: AsyncParsableCommand {
 
     // MARK: A sample
 
-    /// Blocks at random, each as likely as any other. What is found damaged is; the rest may be.
+    /// Random blocks of one peer's files, each as likely as any other.
     private func readSome(
         _ count: Int, of table: ShardTable, _ source: Blocks
     ) async throws -> VerifyReport {

@@ -99,7 +99,7 @@ final class SimulatedLayers: Adapter {
         try await writer.request(.open)
         guard !rewrite.shards.isEmpty else { return }
         var union = BlockIndex()
-        for layer in rewrite.options.sources.dropLast(world.mistake == .mergeOmitsIndex ? 1 : 0) {
+        for layer in rewrite.replaced.dropLast(world.mistake == .mergeOmitsIndex ? 1 : 0) {
             let index = try await daemon.reader.loadIndex(ofLayer: layer)
             union.merge(index.filter { rewrite.shards.contains($0.value) }) { old, new in
                 rewrite.unreadable.contains(old) ? new : old

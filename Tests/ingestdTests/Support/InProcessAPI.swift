@@ -56,13 +56,17 @@ struct InProcessAPI {
 
     /// - Parameter settings: Replaces the contents of `ingestd.yaml`.
     static func run(
-        settings: String? = nil, configure: (inout DaemonConfiguration) -> Void = { _ in },
+        settings: String? = nil, diskCount: Int = 0,
+        configure: (inout DaemonConfiguration) -> Void = { _ in },
         _ body: (InProcessAPI) async throws -> Void
     ) async throws {
         let directory = NSTemporaryDirectory() + "api-" + UUID().uuidString
+        let disks = (0..<diskCount).map { "\(directory)-disk\($0)" }
         // A leftover directory does not affect other tests.
-        defer { try? FileManager.default.removeItem(atPath: directory) }
-        try await InitCommand.parse(["--data", directory]).run()
+        defer {
+            for path in disks + [directory] { try? FileManager.default.removeItem(atPath: path) }
+        }
+        try await InitCommand.parse(["--data", directory] + disks.flatMap { ["--disk", $0] }).run()
         try settings?.write(toFile: directory + "/ingestd.yaml", atomically: true, encoding: .utf8)
         let tokens = ["admin", "read", "ingest", "manage", "metrics"].map { "\(token($0)) \($0)" }
         try (tokens + ["\(token("import")) import source=s3://bucket/"]).joined(separator: "\n")
