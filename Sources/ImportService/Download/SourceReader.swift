@@ -37,6 +37,8 @@ enum ListedItem: Sendable {
     case skipped(name: [UInt8], reason: String)
     /// Left out as if it were ignored.
     case omitted(name: [UInt8])
+    /// It was removed or renamed during the listing.
+    case vanished(name: [UInt8])
 }
 
 /// What identifies one body of an object.

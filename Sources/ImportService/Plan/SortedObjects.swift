@@ -57,6 +57,9 @@ final class SortedObjects {
             break
         case .omitted(let name):
             omitted.append(try EditPath(components: target.components + Self.names(in: name)))
+        case .vanished(let name):
+            report.warned.add(
+                path: shown(name), reason: "it was removed or renamed during the listing")
         case .object(let object): try add(object)
         case .skipped(let name, let reason):
             report.skipped.add(path: shown(name), reason: reason)

@@ -1,3 +1,4 @@
+import AsyncSupport
 import FileImport
 import Glibc
 import Importer
@@ -8,6 +9,7 @@ import Pinset
 import PosixIO
 import S3Protocol
 import ShardStorage
+import Synchronization
 
 /// Reads a file or a directory that the peer has mounted.
 ///
@@ -15,7 +17,12 @@ import ShardStorage
 /// in its open parent, so one that becomes a symlink meanwhile leads nowhere. To follow symlinks,
 /// each entry is resolved, checked against the permission, and opened as the source itself is.
 final class DirectorySource: SourceReader {
-    private static let slash = UInt8(ascii: "/")
+    static let slash = UInt8(ascii: "/")
+    static let threadCount = 32
+    /// The pieces of a large file that are read concurrently.
+    private static let pieceCount = 4
+    /// An open parent may have been renamed, so it serves only the files that follow immediately.
+    private static let parentLifetime = Duration.seconds(2)
     private static let pieceByteCount = 1 << 20
     /// Well above the time for which Linux leaves a page dirty.
     private static let writeBackSeconds: Int64 = 120
@@ -31,13 +38,17 @@ final class DirectorySource: SourceReader {
     /// Set if symlinks are followed.
     private let following: (url: SourceURL, root: [[UInt8]], permission: SourcePermission)?
 
+    /// The parents of the files that were opened last. The threads share it.
+    private let parents = Mutex<[[UInt8]: (directory: Directory, end: ContinuousClock.Instant)]>([:]
+    )
+
     static func open(
         _ url: SourceURL, permission: SourcePermission, privatePaths: [String],
         ignoring rules: IgnoreRules, followsSymlinks: Bool = false
     )
         async throws -> DirectorySource
     {
-        let workers = try WorkerPool(name: "import", threadCount: 16)
+        let workers = try WorkerPool(name: "import", threadCount: threadCount)
         return try await run(on: workers) {
             try DirectorySource(url, permission, privatePaths, rules, followsSymlinks, workers)
         }
@@ -66,39 +77,6 @@ final class DirectorySource: SourceReader {
         }
     }
 
-    func list(_ emit: (ListedItem) throws -> Void) async throws {
-        let root = try await run { [self] in try examine(name, in: parent, at: []) }
-        if case .failure(_, let reason, _) = root { throw SourceFault(.permanent, reason) }
-        var pending = [[UInt8]]()
-        func visit(_ item: ListedItem?) throws {
-            guard let item else { return }
-            if case .object(let object) = item, object.kind == .directory {
-                pending.append(object.name)
-            }
-            try emit(item)
-        }
-        try visit(root)
-        while let path = pending.popLast() {
-            do {
-                let directory = try await run { [self] in
-                    let (parent, name) = try locate(path)
-                    return try Self.enter(name, in: parent, avoiding: privateFiles)
-                }
-                let entries = try await run { try directory.loadNames() }
-                for start in stride(from: 0, to: entries.count, by: 256) {
-                    let items = try await run { [self] in
-                        try entries[start...].prefix(256).map {
-                            try examine($0, in: directory, at: path.isEmpty ? $0 : path + [47] + $0)
-                        }
-                    }
-                    try items.forEach(visit)
-                }
-            } catch let fault as SourceFault where !path.isEmpty {
-                try emit(.failure(name: path, reason: "\(fault)", hidesOthers: true))
-            }
-        }
-    }
-
     func open(_ object: SourceObject, range: Range<Int>?, of _: ObjectContent?) async throws
         -> OpenedObject
     {
@@ -116,11 +94,18 @@ final class DirectorySource: SourceReader {
         let end = min(range?.upperBound ?? .max, status.byteCount)
         (opened.content.byteCount, opened.range) = (status.byteCount, min(offset, end)..<end)
         var digests: [(range: Range<Int>, digest: Int)] = []
+        let pieces = Lookahead<Range<Int>, ByteBuffer> { [self] range in
+            try await run { try Self.read(range, of: file, status) }
+        }
         opened.next = { [self] in
-            guard offset < end else { return nil }
-            let range = offset..<min(end, offset + Self.pieceByteCount)
+            let upcoming = stride(from: offset, to: end, by: Self.pieceByteCount).prefix(
+                Self.pieceCount
+            )
+            .map { $0..<min(end, $0 + Self.pieceByteCount) }
+            guard let range = upcoming.first else { return nil }
             offset = range.upperBound
-            let piece = try await run { try Self.read(range, of: file, status) }
+            upcoming.dropFirst().forEach(pieces.start)
+            let piece = try await pieces.response(to: range)
             guard found.isRecent else { return piece }
             digests.append((range, Self.digest(of: piece)))
             for (range, digest) in offset == end ? digests : [] {
@@ -144,7 +129,7 @@ final class DirectorySource: SourceReader {
     }
 
     private func open(_ object: SourceObject) throws -> Found {
-        let (directory, name) = try locate(object.name)
+        let (directory, name) = try locateFile(object.name)
         if object.kind == .symlink, let status = try directory.loadStatus(name) {
             return Found(status: status, target: try directory.loadLinkTarget(name))
         }
@@ -190,11 +175,20 @@ final class DirectorySource: SourceReader {
         return buffer
     }
 
-    /// - Returns: `nil` for an entry that has been removed.
-    private func examine(_ name: [UInt8], in directory: Directory, at path: [UInt8]) throws
+    func examineRoot() throws -> ListedItem? {
+        try parent.loadStatus(name).flatMap { try examine(name, $0, in: parent, at: []) }
+    }
+
+    func openDirectory(at path: [UInt8]) throws -> Directory {
+        let (parent, name) = try locate(path)
+        return try Self.enter(name, in: parent, avoiding: privateFiles)
+    }
+
+    /// - Returns: `nil` for an entry that is ignored.
+    func examine(_ name: [UInt8], _ status: FileStatus, in directory: Directory, at path: [UInt8])
+        throws
         -> ListedItem?
     {
-        guard let status = try directory.loadStatus(name) else { return nil }
         if status.kind == .symbolicLink, following != nil {
             return try examineTarget(ofLinkAt: path)
         }
@@ -234,11 +228,13 @@ final class DirectorySource: SourceReader {
     private func examineTarget(ofLinkAt path: [UInt8]) throws -> ListedItem? {
         do {
             let (directory, name) = try locate(path)
-            guard let kind = try directory.loadStatus(name)?.kind, kind != .symbolicLink else {
+            guard let status = try directory.loadStatus(name), status.kind != .symbolicLink else {
                 throw SourceFault.changed
             }
-            if kind == .directory, !ignores(path, isDirectory: true) { try rejectCycle(at: path) }
-            return try examine(name, in: directory, at: path)
+            if status.kind == .directory, !ignores(path, isDirectory: true) {
+                try rejectCycle(at: path)
+            }
+            return try examine(name, status, in: directory, at: path)
         } catch {
             if ignores(path, isDirectory: false) || ignores(path, isDirectory: true) { return nil }
             return .failure(
@@ -256,7 +252,7 @@ final class DirectorySource: SourceReader {
         }
     }
 
-    private func ignores(_ path: [UInt8], isDirectory: Bool) -> Bool {
+    func ignores(_ path: [UInt8], isDirectory: Bool) -> Bool {
         !rules.isEmpty && !path.isEmpty
             && rules.ignores(Array(names(of: path).dropFirst()), isDirectory: isDirectory)
     }
@@ -271,6 +267,23 @@ final class DirectorySource: SourceReader {
 
     private func names(of path: [UInt8]) -> [[UInt8]] {
         [name] + path.split(separator: Self.slash).map(Array.init)
+    }
+
+    /// Like `locate`, without opening every ancestor for each file of a directory.
+    private func locateFile(_ path: [UInt8]) throws -> (Directory, [UInt8]) {
+        guard following == nil, let slash = path.lastIndex(of: Self.slash) else {
+            return try locate(path)
+        }
+        let (key, now) = (Array(path[..<slash]), ContinuousClock.now)
+        if let known = parents.withLock({ $0[key] }), now < known.end {
+            return (known.directory, Array(path[(slash + 1)...]))
+        }
+        let (directory, name) = try locate(path)
+        parents.withLock { parents in
+            if parents.count >= Self.threadCount { parents = [:] }
+            parents[key] = (directory, now + Self.parentLifetime)
+        }
+        return (directory, name)
     }
 
     /// The open directory that has an entry, and its name there.
@@ -349,7 +362,7 @@ final class DirectorySource: SourceReader {
                 seconds: status.modifiedSeconds, nanoseconds: status.modifiedNanoseconds))
     }
 
-    private func run<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws
+    func run<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws
         -> Value
     {
         try await Self.run(on: workers, body)
