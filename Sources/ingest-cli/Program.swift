@@ -19,6 +19,7 @@ enum Program {
         // A deep tree has a directory open for each level.
         OpenFileLimit.raise()
         let task = Task { await run(arguments()) }
+        ProgressOutput.watchSignal()
         Interrupts.watch {
             StreamInput.cancelAll()
             task.cancel()

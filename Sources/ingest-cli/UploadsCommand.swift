@@ -1,6 +1,7 @@
 import ArgumentParser
 import IngestAPI
 import IngestClient
+import ShardPlanner
 
 struct UploadsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -30,12 +31,12 @@ struct UploadsCommand: AsyncParsableCommand {
                 }
                 var table = TextTable([
                     "UPLOAD", "NAME", "OPENED", "ACKNOWLEDGED", "LENGTH", "SEALED", "RESERVED",
-                    "COORDINATOR", "OWNER",
+                    "COORDINATOR", "OWNER", "PROGRESS", "ACTIVITY",
                 ])
                 table.rightAligned = [3, 4, 5, 6]
                 table.terminalLayout = TerminalLayout(
-                    columns: ["NAME", "UPLOAD", "ACKNOWLEDGED", "OPENED"],
-                    extras: ["LENGTH", "SEALED", "OWNER", "RESERVED", "COORDINATOR"],
+                    columns: ["NAME", "UPLOAD", "PROGRESS", "ACTIVITY"],
+                    extras: ["OPENED", "SEALED", "OWNER", "COORDINATOR"],
                     elastic: ["NAME"])
                 for upload in uploads {
                     table.add([
@@ -44,6 +45,7 @@ struct UploadsCommand: AsyncParsableCommand {
                         upload.offset.map(String.init) ?? "-",
                         upload.length.map(String.init) ?? "-", "\(upload.shardsSealed)",
                         "\(upload.reservedBytes)", upload.coordinator, upload.owner ?? "-",
+                        upload.progressText, upload.activityText,
                     ])
                 }
                 try table.print()
@@ -71,5 +73,19 @@ struct UploadsCommand: AsyncParsableCommand {
                 try service.report(["upload": upload], as: "aborted \(upload)")
             }
         }
+    }
+}
+
+extension UploadStatus {
+    fileprivate var progressText: String {
+        guard let byteCount = offset ?? received else { return "-" }
+        guard let length, length > 0 else { return ByteCountText.text(Int(clamping: byteCount)) }
+        return "\(min(99, Int(100 * Double(byteCount) / Double(length))))%"
+    }
+
+    fileprivate var activityText: String {
+        if waiting != nil { return "waiting" }
+        if isIdle == true { return ProgressText.idle(since: lastActive ?? opened) }
+        return bytesPerSecond.map { ProgressText.speed($0, secondsLeft: secondsLeft) } ?? "-"
     }
 }

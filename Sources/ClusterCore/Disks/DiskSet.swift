@@ -20,6 +20,7 @@ final class DiskSet: Sendable {
     private let environment: DiskEnvironment
     private let reporter: DiskReporter
     private let changes = WakeSignal()
+    let uploadActivity = UploadActivity()
     /// The scrubber is created after the disks.
     let scrubber = Mutex<Scrubber?>(nil)
     /// Includes those that are still closing. Requests read it while the list changes.
@@ -107,6 +108,7 @@ final class DiskSet: Sendable {
         var status = daemon.reconciler.diskStatus
         status.defaultRedundancy = environment.settings.defaultRedundancy
         status.keys = environment.settings.keys()
+        status.uploads = uploadActivity.snapshot()
         status.scrubs = scrubber.withLock { $0 }?.progress
         let reports = listed.map(\.report)
         status.encryption = reports.filter { $0.device != nil }

@@ -90,6 +90,9 @@ package final class LocalPeer: Sendable {
     /// The problems of the data directory and the disks that the state does not show.
     package var diskStatus: DiskStatus { disks.status }
 
+    /// It is part of `diskStatus`, so that other peers see it.
+    package var uploadActivity: UploadActivity { disks.uploadActivity }
+
     /// Includes the progress of a scrubber in `diskStatus`.
     package func report(_ scrubber: Scrubber) { disks.scrubber.withLock { $0 = scrubber } }
 

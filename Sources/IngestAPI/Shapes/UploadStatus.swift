@@ -27,8 +27,7 @@ package struct UploadStatus: Equatable, Sendable, Codable {
     package var opened: WallTime
     /// Bytes of the body that are acknowledged, where the peer that is asked takes the upload in.
     package var offset: UInt64?
-    /// Bytes that have come of an upload that is one request, of which none are acknowledged before the end;
-    /// where the peer that is asked takes it in.
+    /// Bytes that have arrived, acknowledged or not. Set where `offset` is not known.
     package var received: UInt64?
     /// Bytes of the whole body, if the client said so.
     package var length: UInt64?
@@ -48,6 +47,12 @@ package struct UploadStatus: Equatable, Sendable, Codable {
     package var warning: String?
     /// Whether the version or plain pin that it has made is still live.
     package var isPinned: Bool?
+    /// When its last byte arrived. These four are set while its coordinator is reachable.
+    package var lastActive: WallTime?
+    package var bytesPerSecond: Int?
+    package var secondsLeft: Int?
+    /// Its client has gone, or has stopped sending.
+    package var isIdle: Bool?
     /// Why it was aborted.
     package var error: ErrorDocument?
 
@@ -55,6 +60,10 @@ package struct UploadStatus: Equatable, Sendable, Codable {
         case id, state, name, owner, coordinator, opened, offset, received, length, root, error
         case dataset, warning, waiting
         case isPinned = "pinned"
+        case lastActive = "last_active"
+        case bytesPerSecond = "bytes_per_second"
+        case secondsLeft = "seconds_left"
+        case isIdle = "idle"
         case sealedBytes = "sealed_bytes"
         case continuedBy = "continued_by"
         case shardsSealed = "shards_sealed"

@@ -214,8 +214,8 @@ package struct APIResponder: HTTPResponder {
         _ error: any Error, traits: Route.Traits, path: String?, requestID: String
     ) async -> Response {
         let problem = await Problem(error).namingDisks(in: resolver.driver)
-        // No room is an answer, not a failure.
-        if problem.code.status >= 500,
+        // No room is an answer, not a failure, and so is the result of a probe.
+        if problem.code.status >= 500, path != "/readyz",
             ![.noSpace, .notImplemented, .readOnly].contains(problem.code)
         {
             log.error(

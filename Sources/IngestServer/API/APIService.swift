@@ -35,7 +35,7 @@ package struct APIService: Sendable {
         let access = settings.fileTokens.map { _ in
             AccessControl(owners: owners, driver: driver, versions: peer.versions)
         }
-        let slots = UploadSlots(limit: settings.maxUploads)
+        let slots = UploadSlots(limit: settings.maxUploads, activity: peer.uploadActivity)
         let maker = UploadMaker(
             peer: peer.commits, client: peer.client, reader: reader,
             editor: DatasetEditor(peer: peer.commits, reader: reader, drafts: drafts),
@@ -99,7 +99,9 @@ package struct APIService: Sendable {
             editor: editor, resolver: resolver, views: views, maker: maker,
             lockLimit: settings.lockLimit, defaultDraft: settings.defaultDraft)
         let groups: [[Route]] = [
-            UploadRoutes(uploads: uploads, maker: maker, slots: slots, metrics: metrics).routes,
+            UploadRoutes(
+                uploads: uploads, maker: maker, slots: slots, metrics: metrics, monitor: monitor
+            ).routes,
             fetches.routes,
             pins.routes,
             catalog.routes,

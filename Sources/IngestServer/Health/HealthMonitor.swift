@@ -94,6 +94,9 @@ struct HealthMonitor: Sendable {
         return report
     }
 
+    /// Whether the log has responded recently.
+    func hasQuorum() async throws -> Bool { try await quorumProbe.value(refresh: false) }
+
     /// Members, disks and probe results only.
     func reachability(refresh: Bool) async throws -> HealthObservations {
         let probes = try await peerProbe.value(refresh: refresh)
@@ -105,6 +108,15 @@ struct HealthMonitor: Sendable {
     /// Members and disks whose replicas this peer cannot read.
     func offlinePeers() async throws -> Set<PeerID> {
         try await reachability(refresh: false).offlineHolders
+    }
+
+    var localUploadActivities: UploadActivities {
+        UploadActivities([(localID, liveness.localDisk)])
+    }
+
+    /// Those of all peers, as of the recent probes.
+    func uploadActivities() async throws -> UploadActivities {
+        UploadActivities(HealthModel(try await reachability(refresh: false)).disks)
     }
 
     /// Adds when the oldest of a root's shard files was last verified.

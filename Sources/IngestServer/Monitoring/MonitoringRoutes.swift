@@ -14,7 +14,15 @@ struct MonitoringRoutes: Sendable {
             Route(.get, "/livez", scopes: [], freshness: .local, availability: .always) { _ in
                 .text("alive\n")
             },
-            Route(.get, "/readyz", scopes: [], freshness: .local, availability: .whenReady) { _ in
+            Route(.get, "/readyz", scopes: [], freshness: .local, availability: .whenReady) {
+                call in
+                if try call.query().contains(where: { $0.name == "writes" }),
+                    try await !monitor.hasQuorum()
+                {
+                    throw Problem(
+                        .unavailable, "this peer cannot reach the log, so it serves only reads",
+                        retryAfterSeconds: 1)
+                }
                 // A rolling update stops the next voter as soon as this succeeds.
                 guard isVoterReady() else {
                     throw Problem(

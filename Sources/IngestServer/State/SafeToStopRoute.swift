@@ -19,11 +19,13 @@ struct SafeToStopRoute: Sendable {
 
     private func assess(_ stopped: Set<PeerID>) async throws -> SafeToStop {
         async let listed = monitor.voters(refresh: true)
-        let offline = try await monitor.reachability(refresh: true).offline
+        let reachability = try await monitor.reachability(refresh: true)
+        let offline = reachability.offline
+        let activities = UploadActivities(HealthModel(reachability).disks)
         try await driver.awaitSpareUploads(of: stopped.subtracting(offline))
         let policy = try monitor.defaultPolicy()
         var result = try await driver.read {
-            Self.effects(of: stopped, offline: offline, defaultPolicy: policy, in: $0)
+            Self.effects(of: stopped, offline: offline, defaultPolicy: policy, activities, in: $0)
         }
         let observed = try await listed
         let voters = observed.members ?? [:]
@@ -37,13 +39,17 @@ struct SafeToStopRoute: Sendable {
     /// Everything but the voters.
     private static func effects(
         of stopped: Set<PeerID>, offline: Set<PeerID>, defaultPolicy: AllocationPolicy,
+        _ activities: UploadActivities,
         in state: PinsetState
     ) -> SafeToStop {
         let absent = offline.union(stopped)
         let roots = Set(stopped.flatMap { state.roots(unreadableWithout: $0, offline: absent) })
         let drafts = Set(stopped.flatMap { state.drafts(unreadableWithout: $0, offline: absent) })
         // Background jobs start again by themselves.
-        let uploads = state.allOpenUploads.filter(state.isProgressing).map(\.options).count {
+        let active = state.allOpenUploads.filter {
+            state.isProgressing($0) && !activities.isIdle($0)
+        }
+        let uploads = active.map(\.options).count {
             stopped.contains($0.coordinator) && $0.purpose != .index && $0.purpose != .compaction
                 && !($0.isSpare && offline.contains($0.coordinator))
         }

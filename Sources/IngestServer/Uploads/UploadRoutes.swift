@@ -3,18 +3,24 @@ import HTTPTypes
 import Hummingbird
 import IngestAPI
 import Multiformats
+import NIOCore
 import PeerRuntime
 import Pinset
+import ServiceLifecycle
 import ShardPlanner
 import Telemetry
 import UploadService
 
 /// Plans, receives and lists uploads.
 struct UploadRoutes: Sendable {
+    /// A stopping daemon then cuts a request that can resume, and keeps what it has received.
+    private static let shutdownDelay = TimeAmount.seconds(3)
+
     let uploads: OpenUploads
     let maker: UploadMaker
     let slots: UploadSlots
     let metrics: DaemonMetrics
+    let monitor: HealthMonitor
 
     private var driver: any ReplicatedState { maker.peer.driver }
 
@@ -103,8 +109,14 @@ struct UploadRoutes: Sendable {
             Route(
                 .patch, "/uploads/{id}", scopes: [.ingest],
                 traits: [.audited, .forwardable, .filtersByToken]
-            ) {
-                try await resumable.append($0)
+            ) { call in
+                try await withGracefulShutdownHandler {
+                    try await resumable.append(call)
+                } onGracefulShutdown: { [channel = call.context.channel] in
+                    channel.eventLoop.scheduleTask(in: Self.shutdownDelay) {
+                        channel.close(promise: nil)
+                    }
+                }
             },
             Route(
                 .delete, "/uploads/{id}", scopes: [.ingest], freshness: .current,
@@ -134,6 +146,7 @@ struct UploadRoutes: Sendable {
                     + "start it again")
         }
         var status = await addingOffset(to: known, of: record.id)
+        monitor.localUploadActivities.describe(record, in: &status)
         status.dataset = try await driver.read { $0.addedVersion(of: record.id) }
         if case .committed(let root, _) = record.phase {
             status.warning = try await driver.read { $0.spreadWarning(ofRoot: root) }
@@ -146,10 +159,20 @@ struct UploadRoutes: Sendable {
             state.allOpenUploads.filter {
                 !$0.isInternal && $0.successor == nil && token?.maySee($0.options) != false
             }
-            .map { ($0.id, UploadStatus($0, in: state)) }
+            .map { ($0, UploadStatus($0, in: state)) }
+        }
+        var activities = monitor.localUploadActivities
+        if found.contains(where: {
+            $0.0.options.coordinator != monitor.localID && $0.1.waiting == nil
+        }) {
+            activities = try await monitor.uploadActivities()
         }
         var answers: [UploadStatus] = []
-        for (id, known) in found { answers.append(await addingOffset(to: known, of: id)) }
+        for (record, known) in found {
+            var status = await addingOffset(to: known, of: record.id)
+            activities.describe(record, in: &status)
+            answers.append(status)
+        }
         return answers
     }
 

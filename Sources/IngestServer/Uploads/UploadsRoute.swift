@@ -377,8 +377,19 @@ struct UploadsRoute: Sendable {
     ) async throws -> Response {
         let length = try Self.totalLength(request, at: offset, isLast: isLast)
         let wantedRoot = try Self.root(request)
+        let (activity, id) = (slots.activity, resource.id)
         let body = UploadBody(request.body, isCompressed: false) { [metrics] count in
             metrics.received(count)
+            activity.note(.received(byteCount: count), of: id)
+        }
+        var isCut = true
+        var isComplete = false
+        defer {
+            if isComplete {
+                activity.forget(id)
+            } else {
+                activity.note(.ended(isCut: isCut), of: id)
+            }
         }
         let tellsOffsets = dialect.knowsResumptionSupported(request)
         let (progress, root) = try await resource.append(
@@ -386,13 +397,21 @@ struct UploadsRoute: Sendable {
             length: length, isLast: isLast, endsAtLength: dialect == .tus, wantedRoot: wantedRoot,
             from: UploadResource.Sender(
                 admit: admit,
-                accept: { context.acceptBody() },
-                wasWhole: { await context.bodyWasWhole() },
+                accept: {
+                    activity.note(.began(offset: offset), of: id)
+                    context.acceptBody()
+                },
+                wasWhole: {
+                    activity.note(.bodyEnded, of: id)
+                    return await context.bodyWasWhole()
+                },
                 acknowledged: { offset in
                     guard tellsOffsets else { return }
                     context.tell(UploadDialect.resumptionSupported([.uploadOffset: "\(offset)"]))
                 },
                 interrupt: { context.channel.close(promise: nil) }))
+        isCut = false
+        isComplete = root != nil
         guard let root else {
             return Response(
                 status: .noContent, headers: try await fields(resource.id, progress, dialect))

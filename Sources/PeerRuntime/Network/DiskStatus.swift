@@ -26,6 +26,8 @@ package struct DiskStatus: Codable, Equatable, Sendable {
     package var keys: KeyStatus?
     /// By the ID of each holder that is online. Releases up to 0.6.0 do not report it.
     package var scrubs: [String: ScrubProgress]?
+    /// By the ID of each upload that has had a request. Releases up to 0.6.0 do not report it.
+    package var uploads: [String: TransferActivity]?
 
     package init(
         missingRecordCount: Int = 0, recordError: String? = nil, unknownShardCount: Int = 0,
@@ -42,7 +44,7 @@ package struct DiskStatus: Codable, Equatable, Sendable {
         case recordError = "record_error"
         case recordErrorsByPath = "record_errors_by_path"
         case unknownShardCount = "unknown_shards"
-        case recovery, encryption, keys, scrubs
+        case recovery, encryption, keys, scrubs, uploads
         case waitingPaths = "waiting_paths"
         case rejectedPaths = "rejected_paths"
         case sharedFileSystems = "shared_file_systems"

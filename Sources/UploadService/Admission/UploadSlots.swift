@@ -1,10 +1,12 @@
 import AsyncSupport
+import PeerRuntime
 import ShardPlanner
 import Synchronization
 
 /// Bounds how many uploads are under way, and with them the memory for buffers.
 package final class UploadSlots: Sendable {
     package let limit: Int
+    package let activity: UploadActivity
     private let taken = Mutex(Taken())
 
     private struct Taken {
@@ -14,8 +16,9 @@ package final class UploadSlots: Sendable {
         var received: [UploadID: Int] = [:]
     }
 
-    package init(limit: Int) {
+    package init(limit: Int, activity: UploadActivity = UploadActivity()) {
         self.limit = limit
+        self.activity = activity
     }
 
     package var takenCount: Int { taken.withLock { $0.count } }
@@ -49,6 +52,7 @@ package final class UploadSlots: Sendable {
 
     fileprivate func receive(_ byteCount: Int, of upload: UploadID) {
         taken.withLock { $0.received[upload, default: 0] += byteCount }
+        activity.note(.received(byteCount: byteCount), of: upload)
     }
 
     fileprivate func giveBack(_ upload: UploadID?, owner: String?) {
@@ -59,6 +63,7 @@ package final class UploadSlots: Sendable {
             }
             if let upload { taken.received[upload] = nil }
         }
+        if let upload { activity.forget(upload) }
     }
 }
 

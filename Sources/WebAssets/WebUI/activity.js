@@ -1,20 +1,15 @@
 // The activity page: uploads, imports and repair on all peers, and this peer's fetches and workers.
-import { get, list } from "./api.js";
+import { list } from "./api.js";
 import { columnTable } from "./columns.js";
 import { element, link, make, note, renderLoaded, withCode } from "./dom.js";
-import { bytes, counted, number, peerName, short } from "./format.js";
+import { bytes, counted, date, number, peerName, short, speed } from "./format.js";
 import { showImports } from "./imports.js";
 import { showRepair } from "./repair.js";
 import { use } from "./resources.js";
 import { address } from "./view.js";
 
 const UPLOAD_LIMIT = 200;
-/** Limits the requests per poll for uploads that other peers coordinate. */
-const DETAIL_LIMIT = 16;
 const FETCH_LIMIT = 50;
-
-/** The offsets at the previous poll, by upload ID. */
-let previous = { time: 0, offsets: new Map() };
 
 /** A single-request upload has no acknowledged offset. */
 const offsetOf = (upload) => upload.offset ?? upload.received;
@@ -33,7 +28,11 @@ const uploadColumns = (peers) => ({
     title: "Progress", isOptional: true,
     content: (upload) => offsetOf(upload) != null && upload.length > 0 && make("progress", { max: upload.length, value: offsetOf(upload) }),
   },
-  rate: { title: "Rate", isNumber: true, content: (upload) => upload.rate >= 0 && `${bytes(upload.rate)}/s` },
+  rate: {
+    title: "Rate", isNumber: true, isWrapped: true,
+    content: (upload) => upload.idle ? `Idle since ${date(upload.last_active ?? upload.opened)}`
+      : upload.bytes_per_second > 0 && speed(upload.bytes_per_second, upload.seconds_left),
+  },
   shards: { title: "Shards", isNumber: true, isOptional: true, content: (upload) => number(upload.shards_sealed) },
   reserved: { title: "Reserved", isNumber: true, isOptional: true, content: (upload) => bytes(upload.reserved_bytes) },
 });
@@ -69,7 +68,7 @@ const isIdle = (worker) => !["busy", "failing"].includes(worker.state) && !worke
 export function showActivity(peers) {
   showImports(peers);
   showRepair("repair", peers, true);
-  renderLoaded("uploads", use("uploads", loadUploads), (uploads) => [
+  renderLoaded("uploads", use("uploads", () => list("/uploads", {}, UPLOAD_LIMIT)), (uploads) => [
     uploads.length > 0 ? columnTable(uploadColumns(peers), uploads) : note("No uploads in progress."),
     uploads.filter((upload) => upload.waiting).map((upload) => note(withCode(upload.waiting.note))),
     uploads.length === UPLOAD_LIMIT && note(`Showing the first ${UPLOAD_LIMIT}.`),
@@ -88,15 +87,4 @@ export function showActivity(peers) {
         make("summary", { class: "note", "data-key": "show idle workers" }, counted(idle.length, "idle worker")), columnTable(WORKER_COLUMNS, idle)),
     ];
   });
-}
-
-async function loadUploads() {
-  const uploads = await list("/uploads", {}, UPLOAD_LIMIT);
-  const remote = uploads.filter((upload) => offsetOf(upload) == null && !upload.waiting).slice(0, DETAIL_LIMIT);
-  // If a coordinator is unreachable, its row shows "unknown".
-  await Promise.allSettled(remote.map(async (upload) => Object.assign(upload, await get(`/uploads/${upload.id}`))));
-  const time = performance.now();
-  for (const upload of uploads) upload.rate = (offsetOf(upload) - previous.offsets.get(upload.id)) / (time - previous.time) * 1000;
-  previous = { time, offsets: new Map(uploads.map((upload) => [upload.id, offsetOf(upload)])) };
-  return uploads;
 }

@@ -71,3 +71,11 @@ export function holder({ id, name, disk, fragment, state }) {
   const details = [fragment != null && `fragment ${fragment}`, state !== "stored" && state].filter(Boolean);
   return holderName({ id, name, disk }) + (details.length ? ` (${details.join(", ")})` : "");
 }
+
+/** A transfer's rate, and the time left if it is known. */
+export function speed(bytesPerSecond, secondsLeft) {
+  const rate = `${bytes(Math.round(bytesPerSecond))}/s`;
+  if (secondsLeft == null) return rate;
+  const minutes = Math.ceil(secondsLeft / 60);
+  return `${rate}, ${minutes < 120 ? `${minutes} min` : `${Math.round(minutes / 60)} h`} left`;
+}

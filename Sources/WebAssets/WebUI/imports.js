@@ -2,11 +2,12 @@
 import { list } from "./api.js";
 import { columnTable } from "./columns.js";
 import { element, link, make, note, renderLoaded } from "./dom.js";
-import { bytes, counted, date, number, peerName } from "./format.js";
+import { bytes, counted, date, number, peerName, speed } from "./format.js";
 import { use } from "./resources.js";
 import { address, datasetFields, isDotSegment } from "./view.js";
 
 const IMPORT_LIMIT = 50;
+const IDLE_MILLISECONDS = 300_000;
 /** The class of each state's badge. The other states mean that the import is running. */
 const ENDED_STATES = { done: "healthy", incomplete: "degraded", failed: "failed", cancelled: "" };
 
@@ -54,7 +55,15 @@ function progress(job) {
     bytes(job.fetched_bytes), job.bytes > job.fetched_bytes && ` of ${bytes(job.bytes)}`,
     make("div", { class: "note" }, `${number(job.fetched_objects)} of ${counted(job.objects, "object")}`,
       job.unchanged > 0 && `, ${number(job.unchanged)} unchanged`, job.removed > 0 && `, ${number(job.removed)} removed`),
+    job.state === "fetching" && make("div", { class: "note" }, activity(job)),
   ];
+}
+
+/** The mean rate since the start. */
+function activity({ created, updated, bytes: total, fetched_bytes: fetched }) {
+  if (Date.now() - Date.parse(updated) > IDLE_MILLISECONDS) return `Idle since ${date(updated)}`;
+  const rate = fetched / Math.max(1, (Date.parse(updated) - Date.parse(created)) / 1000);
+  return rate > 0 && speed(rate, total > fetched ? (total - fetched) / rate : null);
 }
 
 const omissions = (job, kind, listed, label = kind) => job[kind] > 0 && make("details", { class: "note", "data-key": `${kind} ${job.id}` },

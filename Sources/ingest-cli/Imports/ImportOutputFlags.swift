@@ -7,6 +7,8 @@ import ShardPlanner
 struct ImportOutputFlags: ParsableArguments {
     private static let longestPoll = Duration.milliseconds(500)
     private static let patience = Duration.seconds(300)
+    /// Far longer than the peers take between two reports of their progress.
+    private static let idleSeconds = 300
 
     @Flag(name: [.customShort("Q"), .long], help: "Print only the root CID of the newest version.")
     var quieter = false
@@ -70,18 +72,30 @@ struct ImportOutputFlags: ParsableArguments {
             + ByteCountText.text(max(job.bytes, job.fetchedBytes))
     }
 
+    /// The mean rate since the start. `nil` unless the import is fetching.
+    static func activityText(of job: ImportDocument) -> String? {
+        guard job.state == .fetching else { return nil }
+        if ProgressText.secondsSince(job.updated) > idleSeconds {
+            return ProgressText.idle(since: job.updated)
+        }
+        let rate = job.fetchedBytes / Int(max(1, job.updated.seconds - job.created.seconds))
+        guard rate > 0 else { return nil }
+        let left = job.bytes > job.fetchedBytes ? (job.bytes - job.fetchedBytes) / rate : nil
+        return ProgressText.speed(rate, secondsLeft: left)
+    }
+
     private func wait(for started: ImportDocument, _ client: ServiceClient) async throws
         -> ImportDocument
     {
         var (job, delay) = (started, Duration.milliseconds(20))
         var retries = Retries(
             patience: Self.patience, waitsForService: true, notify: Console.notify)
-        let isShown = ProgressBar(isWanted: progress).isShown
+        var output = ProgressOutput(isWanted: progress)
         while !job.state.isFinal {
-            if isShown {
-                let peers = job.peers.isEmpty ? "" : " on \(job.peers.count.counting("peer"))"
-                Console.shared.showBar("\(job.state)\(peers)  \(Self.progressText(of: job))")
-            }
+            let peers = job.peers.isEmpty ? "" : " on \(job.peers.count.counting("peer"))"
+            let text =
+                "\(job.state)\(peers)  \(Self.progressText(of: job))  \(Self.activityText(of: job) ?? "")"
+            output.show(bar: { String(text.prefix($0)) }, line: { text })
             try await Task.sleep(for: delay)
             delay = min(delay * 1.1, Self.longestPoll)
             do {

@@ -28,14 +28,19 @@ struct ImportsCommand: AsyncParsableCommand {
             }
             var table = TextTable([
                 "IMPORT", "SOURCE", "DESTINATION", "STATE", "FETCHED", "FAILED", "KEPT", "ERROR",
+                "ACTIVITY",
             ])
             table.rightAligned = [5, 6]
+            table.terminalLayout = TerminalLayout(
+                columns: ["IMPORT", "DESTINATION", "STATE", "FAILED", "ACTIVITY"],
+                extras: ["FETCHED", "ERROR", "SOURCE", "KEPT"], elastic: ["DESTINATION"])
             for job in jobs {
                 table.add([
                     job.id, job.source,
                     job.dataset + ([".", "/"].contains(job.path) ? "" : "/\(job.path)"),
                     job.state.rawValue, ImportOutputFlags.progressText(of: job), "\(job.failed)",
                     job.keptBytes.map(ByteCountText.text) ?? "-", job.error ?? "",
+                    ImportOutputFlags.activityText(of: job) ?? "",
                 ])
             }
             try table.print()

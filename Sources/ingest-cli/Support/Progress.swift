@@ -1,5 +1,6 @@
 import FileImport
 import Glibc
+import IngestAPI
 import IngestClient
 import ShardPlanner
 import Synchronization
@@ -15,6 +16,7 @@ struct ProgressText {
     var totalByteCount: Int?
     /// Bytes a second; 0 while there is nothing to tell it from.
     var rate: Double
+    var phase = "transferring"
 
     /// Between 0 and 1. Nothing to do is done.
     var fraction: Double? { totalByteCount.map { Self.fraction(passedByteCount, of: $0) } }
@@ -54,6 +56,30 @@ struct ProgressText {
             String(repeating: "#", count: stored) + String(repeating: "+", count: filled - stored)
             + String(repeating: ".", count: room - filled)
         return "\(padded) [\(bar)] \(numbers)"
+    }
+
+    /// For a log, where a line has no limit and no bar.
+    var sentence: String {
+        var parts = [ByteCountText.text(passedByteCount)]
+        if let totalByteCount, let fraction {
+            parts[0] +=
+                " of \(ByteCountText.text(totalByteCount)) (\(min(99, Int(fraction * 100)))%)"
+        }
+        if rate >= 1 { parts.append(Self.speed(Int(rate), secondsLeft: secondsLeft)) }
+        return "\(phase): " + parts.joined(separator: ", ")
+    }
+
+    static func speed(_ bytesPerSecond: Int, secondsLeft: Int?) -> String {
+        "\(ByteCountText.text(bytesPerSecond))/s"
+            + (secondsLeft.map { ", \(clock($0)) left" } ?? "")
+    }
+
+    static func idle(since time: WallTime) -> String {
+        "idle for " + clock(secondsSince(time))
+    }
+
+    static func secondsSince(_ time: WallTime) -> Int {
+        max(0, Glibc.time(nil) - Int(time.seconds))
     }
 
     /// `0:07`, `12:34` or `1:02:03`.
@@ -98,19 +124,20 @@ final class ProgressBar: ProgressDisplay {
         var drawing: Task<Void, Never>?
     }
 
-    let isShown: Bool
+    private let output: ProgressOutput
     private let state = Mutex(State())
 
     /// - Parameter isWanted: What the user asks for; by default there is one on a terminal.
     init(isWanted: Bool?) {
-        isShown = isWanted ?? (Console.shared.errorIsTerminal && environment("TERM") != "dumb")
+        output = ProgressOutput(isWanted: isWanted)
     }
 
-    /// Draws while `body` runs, if it is to be shown.
+    var isShown: Bool { output.isShown }
+
+    /// Follows `meter` while `body` runs, also if only SIGUSR1 can show it.
     func showing<Result>(
         _ meter: ProgressMeter, totalByteCount: Int?, _ body: () async throws -> Result
     ) async throws -> Result {
-        guard isShown else { return try await body() }
         begin(Transfer(meter: meter, totalByteCount: totalByteCount))
         do {
             let result = try await body()
@@ -144,6 +171,7 @@ final class ProgressBar: ProgressDisplay {
     }
 
     private func draw() async {
+        var output = output
         var rate = SmoothedRate()
         var last = ContinuousClock.now
         while !Task.isCancelled {
@@ -159,7 +187,7 @@ final class ProgressBar: ProgressDisplay {
                 afterSeconds: Double(span.seconds) + Double(span.attoseconds) / 1e18)
             text.rate = rate.bytesPerSecond
             if !Task.isCancelled {
-                Console.shared.showBar(text.line(width: terminalWidth() - 1))
+                output.show(bar: text.line(width:), line: { text.sentence })
             }
         }
     }

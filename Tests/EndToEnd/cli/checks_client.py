@@ -479,7 +479,7 @@ def a_terminal_shows_how_an_add_goes_and_then_the_root(bench):
         out, error = client.run(*add_in_a_second)
         expect((out, error) == (root + '\n', ''), 'without a terminal comes %r and %r', out, error)
         _, error = client.run(*add_in_a_second, '--progress')
-        expect(BEFORE_BAR in error, 'no bar where one is asked for: %r', error)
+        expect(' left\n' in error and '\x1b' not in error, 'no lines for a log: %r', error)
 
 
 @mark('ci')
