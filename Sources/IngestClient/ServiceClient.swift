@@ -21,8 +21,7 @@ package final class ServiceClient: Sendable {
 
     /// Closes all connections.
     package func shutDown() async {
-        // Only connections still in use make this fail, and those end with the process.
-        for endpoint in selector.endpoints { try? await endpoint.http.shutdown() }
+        for endpoint in selector.endpoints { await endpoint.shutDown() }
     }
 
     /// The address in use, for messages.
@@ -32,6 +31,9 @@ package final class ServiceClient: Sendable {
     package var addressList: String { selector.endpoints.map(\.address).joined(separator: ",") }
 
     package var hasSeveralAddresses: Bool { selector.endpoints.count > 1 }
+
+    /// Without one, all data has the same owner.
+    package var hasToken: Bool { selector.current.configuration.token != nil }
 
     /// Selects a peer, and sends all further requests to it.
     package func stayWithOnePeer() async { await selector.fix() }

@@ -96,12 +96,18 @@ package final class StateStore: Sendable {
         }
     }
 
-    /// The active cluster version of a state, also while another process writes to it.
+    /// The active cluster version of a state, also while another process writes to it. `nil` for an
+    /// empty one.
     package static func clusterVersion(at path: String) throws(StateStoreError) -> Int? {
         var reading = Configuration()
         reading.readonly = true
         return try naming(path) { [reading] in
-            try DatabaseQueue(path: path, configuration: reading).read { try meta($0, .format) }
+            try DatabaseQueue(path: path, configuration: reading).read { db -> Int64? in
+                // A start that no cluster has accepted leaves at most the header row.
+                let count = try Int.fetchOne(
+                    db, sql: "SELECT count(*) FROM (SELECT 1 FROM state LIMIT 2)")
+                return count == 2 ? try meta(db, .format) : nil
+            }
         }.map(Int.init)
     }
 

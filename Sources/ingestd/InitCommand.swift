@@ -210,6 +210,7 @@ struct InitCommand: AsyncParsableCommand {
         if let credentials {
             print("client settings (copy both files to remote clients):")
             for line in credentials.clientExports { print(line) }
+            for warning in credentials.warnings { print("warning: \(warning)") }
         }
     }
 }

@@ -57,6 +57,7 @@ extension LivenessMonitor {
             let plain = [
                 ("Connection refused", "connection refused"), ("Timeout", "timed out"),
                 ("deadlineExceeded", "timed out"),
+                ("sslError", "the TLS handshake failed, so it may use another cluster secret"),
             ]
             return .unreachable(cause: plain.first { cause.contains($0.0) }?.1 ?? cause)
         } catch {

@@ -105,7 +105,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .badAddress(let address, let reason):
-            "invalid service address '\(address)': \(reason); expected a URL such as http://127.0.0.1:9094"
+            "invalid service address '\(Redaction.redact(address))': \(reason); expected a URL such as http://127.0.0.1:9094"
         case .badCertificates(let path, let reason):
             "cannot load CA file \(path): \(reason); expected certificates in PEM format"
         case .unreachable(let address, let reason):

@@ -9,6 +9,8 @@ package struct ServiceConfiguration: Sendable {
     package var token: String?
     /// File with the certificates, in PEM, that are trusted instead of the system's.
     package var caFile: (path: String, text: String)?
+    /// Reads that file again. `nil` if it cannot be read, or is a pipe.
+    package var reloadCAFile: @Sendable () -> String? = { nil }
     package var proxy: ForwardProxy?
     /// How long nothing may arrive while an answer is awaited.
     package var idleTimeout = Duration.seconds(300)
@@ -29,7 +31,11 @@ package struct ServiceConfiguration: Sendable {
         guard !rest.isEmpty, isPlain, !rest.contains("?"), !rest.contains("#") else {
             throw .badAddress(address, reason: "the format is SCHEME://HOST[:PORT][/PREFIX]")
         }
-        guard !rest.prefix(while: { $0 != "/" }).contains(",") else {
+        guard !rest.prefix(while: { $0 != "/" }).contains("@") else {
+            throw .badAddress(address, reason: "it cannot contain credentials; use --token-file")
+        }
+        guard !rest.prefix(while: { $0 != "/" }).contains(","), String(rest).range(of: "/,") == nil
+        else {
             throw .badAddress(address, reason: "each address of a list needs its own scheme")
         }
         guard let authority = Authority(rest.prefix { $0 != "/" }) else {

@@ -16,13 +16,48 @@ final class ServiceEndpoint: Sendable {
 
     private static let probeTimeout = TimeAmount.seconds(3)
 
-    let http: HTTPClient
     let configuration: ServiceConfiguration
     /// Once the service has responded, the address is known to have the right scheme.
     private let hasResponded = Atomic(false)
 
+    /// The last one is in use, with the CAs of that text. The others may still have requests.
+    private let clients: Mutex<(all: [HTTPClient], authorities: String?)>
+
     init(_ configuration: ServiceConfiguration) throws(ClientError) {
         self.configuration = configuration
+        clients = Mutex(([try Self.makeClient(configuration)], configuration.caFile?.text))
+    }
+
+    var http: HTTPClient { clients.withLock { $0.all[$0.all.count - 1] } }
+
+    /// Closes all connections.
+    func shutDown() async {
+        // Only connections still in use make this fail, and those end with the process.
+        for client in clients.withLock({ $0.all }) { try? await client.shutdown() }
+    }
+
+    /// Follows a rotation of the CA, during which the operator replaces the client's file.
+    ///
+    /// - Returns: Whether `error` is an untrusted certificate, and `used` no longer has the current CAs.
+    private func reloadAuthorities(after error: any Error, of used: HTTPClient) -> Bool {
+        guard case ClientError.insecure = translated(error), let text = configuration.reloadCAFile()
+        else {
+            return false
+        }
+        var reloaded = configuration
+        reloaded.caFile?.text = text
+        return clients.withLock { clients in
+            // The file may be in the middle of its replacement. The original error then stands.
+            if text != clients.authorities, let client = try? Self.makeClient(reloaded) {
+                clients = (clients.all + [client], text)
+            }
+            return clients.all.last !== used
+        }
+    }
+
+    private static func makeClient(_ configuration: ServiceConfiguration) throws(ClientError)
+        -> HTTPClient
+    {
         var settings = HTTPClient.Configuration(
             tlsConfiguration: try configuration.tlsConfiguration(),
             redirectConfiguration: .disallow,
@@ -55,7 +90,7 @@ final class ServiceEndpoint: Sendable {
                     value: .init(patience))
             }
         }
-        http = HTTPClient(eventLoopGroupProvider: .singleton, configuration: settings)
+        return HTTPClient(eventLoopGroupProvider: .singleton, configuration: settings)
     }
 
     var address: String { configuration.baseURL }
@@ -71,6 +106,7 @@ final class ServiceEndpoint: Sendable {
         if let token = configuration.token {
             request.headers.replaceOrAdd(name: "Authorization", value: "Bearer \(token)")
         }
+        let http = http
         do {
             let response = try await http.execute(request, deadline: deadline)
             hasResponded.store(true, ordering: .relaxed)
@@ -84,11 +120,15 @@ final class ServiceEndpoint: Sendable {
             if !hasResponded.load(ordering: .relaxed), await isPlainRequestToTLSPort(error) {
                 throw ClientError.requiresTLS(address: address)
             }
+            if reloadAuthorities(after: error, of: http) {
+                throw ClientError.unreachable(address: address, reason: "it has a new CA")
+            }
             throw await explaining(translated(error))
         }
     }
 
     func probe() async -> Readiness {
+        let http = http
         do {
             let response = try await http.execute(
                 HTTPClientRequest(url: address + "/readyz"), timeout: Self.probeTimeout)
@@ -96,6 +136,7 @@ final class ServiceEndpoint: Sendable {
             _ = try await response.body.collect(upTo: 1 << 16)
             return response.status == .ok ? .ready : .notReady
         } catch {
+            if reloadAuthorities(after: error, of: http) { return await probe() }
             // A request reports the cause if no other address works.
             return .unreachable
         }

@@ -52,7 +52,13 @@ extension HealthModel {
         }
         let steps = reports.map { "\(label($0.peer)) \(Self.step(of: $0.secret))" }.sorted()
         var next = trusted.count > 2 ? remedy(forConflictAmong: reports) : nextStep(for: reports)
-        if !absent.isEmpty {
+        // A peer that is running but cannot be reached may be at any step.
+        let running = absent.filter { record($0)?.status == .up || !observed.hasQuorum }
+        if !running.isEmpty {
+            next =
+                "run `ingest-cli health` through \(labels(running)), whose step is unknown here, "
+                + "before you change anything"
+        } else if !absent.isEmpty {
             next +=
                 ". The step of \(labels(absent)) is unknown; a peer that stays down needs all "
                 + "three steps before its next start"

@@ -75,6 +75,9 @@ package struct PeerResponder: HTTPResponder {
             (info.stateFormat, info.failureDomain) = try await peer.driver.read {
                 (UInt64($0.clusterVersion), $0.failureDomain.rawValue)
             }
+            info.otherMembers = try await peer.driver.read { [id = peer.id] in
+                $0.members.filter { $0.peer != id }.map(ClusterInfo.Member.init)
+            }
             info.disk = peer.diskStatus
             info.isStarting = peer.phase == .starting
             info.clockLag = peer.clock.local.knownLagMilliseconds

@@ -46,7 +46,10 @@ package struct IdentityFile {
         do throws(IOError) {
             let file = try FileDescriptor(path, for: .read)
             status = try file.loadStatus()
-            bytes = try file.readAll(count: min(status.byteCount, Self.byteLimit), at: 0)
+            bytes =
+                status.kind == .other
+                ? try Self.readPipe(file)
+                : try file.readAll(count: min(status.byteCount, Self.byteLimit), at: 0)
         } catch {
             throw error.isNotFound ? .missing(path: path) : .io(error)
         }
@@ -57,5 +60,18 @@ package struct IdentityFile {
             throw .malformed(path: path, finding: "it is longer than \(Self.byteLimit) bytes")
         }
         return bytes
+    }
+
+    /// A password manager can pass a secret through a pipe, which has no length.
+    private static func readPipe(_ file: FileDescriptor) throws(IOError) -> [UInt8] {
+        let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: byteLimit, alignment: 1)
+        defer { buffer.deallocate() }
+        var count = 0
+        while count < byteLimit {
+            let read = try file.readSome(into: .init(rebasing: buffer[count...]))
+            if read == 0 { break }
+            count += read
+        }
+        return Array(buffer[..<count])
     }
 }

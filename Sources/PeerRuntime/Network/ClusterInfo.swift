@@ -2,6 +2,23 @@ import Pinset
 
 /// What a peer tells who wants to join.
 package struct ClusterInfo: Codable, Sendable {
+    package struct Member: Codable, Sendable {
+        package var name: String
+        package var address: String
+        package var isUp: Bool
+
+        package init(_ record: PeerRecord) {
+            name = record.name
+            address = record.addresses.first ?? ""
+            isUp = record.status == .up
+        }
+
+        private enum CodingKeys: String, CodingKey {
+            case name, address
+            case isUp = "up"
+        }
+    }
+
     /// The fingerprint of the cluster's secret.
     package var cluster: String
     /// The newest format of commands and state that peers of the cluster write.
@@ -24,6 +41,8 @@ package struct ClusterInfo: Codable, Sendable {
     package var disk: DiskStatus?
     /// The peer serves nothing else yet. Releases up to 0.4.0 do not report it.
     package var isStarting: Bool?
+    /// Releases up to 0.6.0 do not report them.
+    package var otherMembers: [Member]?
 
     package init(cluster: String, endpoints: [String], isManaged: Bool) {
         self.cluster = cluster
@@ -40,6 +59,7 @@ package struct ClusterInfo: Codable, Sendable {
         case failureDomain = "failure_domain"
         case isManaged = "managed"
         case isStarting = "starting"
+        case otherMembers = "other_members"
     }
 
     /// Clocks may differ by so much; log times and certificates are read with this in mind.

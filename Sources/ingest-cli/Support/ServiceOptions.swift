@@ -3,6 +3,7 @@ import FileImport
 import Glibc
 import IngestAPI
 import IngestClient
+import PosixIO
 
 /// The form of what a command prints on standard output.
 enum OutputEncoding: String, ExpressibleByArgument, CaseIterable {
@@ -72,8 +73,10 @@ struct ServiceOptions: ParsableArguments {
     {
         let all = try ServiceConfiguration.all(in: addresses)
         // Either file can be a pipe, so each is read once.
-        let certificates = try (caFile ?? self.caFile ?? Self.path(inVariable: "INGEST_CA_FILE"))
-            .map { (path: $0.description, text: try TypedFile($0).trimmedText()) }
+        let caPath = caFile ?? self.caFile ?? Self.path(inVariable: "INGEST_CA_FILE")
+        let certificates = try caPath.map {
+            (path: $0.description, text: try TypedFile($0).trimmedText())
+        }
         let token = try tokenFile.map { try TypedFile($0).token() }
         let idleTimeout = try FlagValue.duration(timeout, flag: "--timeout", allowsZero: false)
         return try all.map { plain in
@@ -81,6 +84,12 @@ struct ServiceOptions: ParsableArguments {
             configuration.proxy = try ForwardProxy.selected(for: plain, environment: environment)
             (configuration.caFile, configuration.token) = (certificates, token)
             configuration.idleTimeout = idleTimeout
+            configuration.reloadCAFile = {
+                // The error of the connection is reported instead.
+                guard let caPath, (try? FileSystem.loadStatus(caPath.description))?.kind == .file
+                else { return nil }
+                return try? TypedFile(caPath).trimmedText()
+            }
             return configuration
         }
     }

@@ -38,10 +38,15 @@ struct APICredentials {
     }
 
     private static func parse(_ address: String) throws -> (host: String, port: Int) {
+        if address.hasPrefix("*."), !address.dropFirst(2).hasPrefix("*") {
+            let (host, port) = try parse(String(address.dropFirst(2)))
+            return ("*." + host, port)
+        }
         let url = URLComponents(string: "https://" + address)
         let host = (url?.encodedHost ?? "").filter { !"[]".contains($0) }
         let port = url?.port ?? 9094
         guard !["", "0.0.0.0", "::"].contains(host), (1...65535).contains(port),
+            !host.hasPrefix("."), !host.contains(".."),
             address.allSatisfy({ $0.isLetter || $0.isNumber || ".-_:[]".contains($0) })
         else {
             throw ValidationError(
@@ -52,6 +57,13 @@ struct APICredentials {
     }
 
     var certifiedHosts: [String] { Set(hosts + ["localhost", "127.0.0.1", "::1"]).sorted() }
+
+    /// For the names that some clients cannot verify.
+    var warnings: [String] {
+        hosts.filter { $0.contains("_") }.map {
+            "ingest-cli cannot verify the name '\($0)', because it has an underscore; use a hyphen"
+        }
+    }
 
     /// The values for `ingestd.yaml`, by setting name.
     var settings: [String: String] {

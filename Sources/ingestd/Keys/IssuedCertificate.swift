@@ -132,9 +132,27 @@ struct IssuedCertificate {
             }
             kept.append(pem)
         }
+        try saveSeparately(secrets.count > 1 ? secrets : [])
         guard isChanged || !missing.isEmpty else { return }
         let all = try kept + missing.map { try $0.pem }
         try Self.save(all.joined(separator: "\n"), as: .authority, in: directory)
+    }
+
+    /// Java's keytool and `openssl rehash` read only one certificate from a file.
+    private func saveSeparately(_ secrets: [ClusterSecret]) throws {
+        var wanted = Dictionary(
+            uniqueKeysWithValues: secrets.map { ("api-ca-\($0.fingerprint).crt", $0) })
+        for name in try Directory(directory).loadNames().map({ String(decoding: $0, as: UTF8.self) }
+        )
+        where name.wholeMatch(of: /api-ca-[0-9a-f]{16}\.crt/) != nil {
+            if wanted.removeValue(forKey: name) == nil {
+                try FileSystem.removeFile("\(directory)/\(name)")
+            }
+        }
+        for (name, secret) in wanted {
+            try FileSystem.savePrivateFile(
+                APIAuthority(secret).pem + "\n", as: "\(directory)/\(name)")
+        }
     }
 
     private static func replacementPath(in directory: String) -> String { directory + "/api.next" }

@@ -10,8 +10,8 @@ struct SecretCommand: ParsableCommand {
         abstract: "Print a new cluster secret, or rotate the cluster's secret.",
         discussion: """
             A rotation has three steps. Run each on every server and restart its daemon, before you \
-            begin the next. `ingest-cli health` shows each peer's step. On stopped daemons, run all \
-            three in a row.
+            begin the next. A step that would exclude another peer is refused. `ingest-cli health` \
+            shows each peer's step. On stopped daemons, run all three in a row.
 
             Examples:
               (umask 077; ingestd secret > new.secret)
@@ -39,7 +39,7 @@ struct SecretCommand: ParsableCommand {
             let secret = try ClusterKeyring.load(from: secretFile).current
             let rotation = try await SecretRotation(settings)
             try rotation.checkClusterVersion()
-            try rotation.apply { try $0.add(secret) }
+            try await rotation.apply(isGuarded: false) { try $0.add(secret) }
         }
     }
 
@@ -53,9 +53,12 @@ struct SecretCommand: ParsableCommand {
         @Argument(help: "File with the secret.", completion: .file())
         var secretFile: String
 
+        @Flag(help: "Apply the step even if it may exclude another peer.")
+        var force = false
+
         func run() async throws {
             let secret = try ClusterKeyring.load(from: secretFile).current
-            try await SecretRotation(settings).apply { try $0.use(secret) }
+            try await SecretRotation(settings).apply(isGuarded: !force) { try $0.use(secret) }
         }
     }
 
@@ -67,8 +70,11 @@ struct SecretCommand: ParsableCommand {
 
         @OptionGroup var settings: SettingOptions
 
+        @Flag(help: "Apply the step even if it may exclude another peer.")
+        var force = false
+
         func run() async throws {
-            try await SecretRotation(settings).apply { $0.drop() }
+            try await SecretRotation(settings).apply(isGuarded: !force) { $0.drop() }
         }
     }
 }
@@ -76,9 +82,11 @@ struct SecretCommand: ParsableCommand {
 /// Changes the secret file of one server (RFC 0041).
 private struct SecretRotation {
     private let directory: String
-    private let path: String
     private let certificatePath: String
-    private let keyring: ClusterKeyring
+    private let cluster: ClusterConfiguration
+
+    private var path: String { cluster.secretPath }
+    private var keyring: ClusterKeyring { cluster.secret }
 
     init(_ settings: SettingOptions) async throws {
         directory = settings.data.directory
@@ -88,7 +96,7 @@ private struct SecretRotation {
                 "\(directory) is not the data directory of a cluster's peer, so it has no secret; "
                     + "check --data. On a standalone daemon, rotate the tokens instead")
         }
-        (path, keyring) = (cluster.secretPath, cluster.secret)
+        self.cluster = cluster
         certificatePath = values.text(.tlsCertificate)
     }
 
@@ -104,9 +112,16 @@ private struct SecretRotation {
         )
     }
 
-    func apply(_ step: (inout ClusterKeyring) throws -> Void) throws {
+    func apply(isGuarded: Bool, _ step: (inout ClusterKeyring) throws -> Void) async throws {
         var changed = keyring
         try step(&changed)
+        if isGuarded, changed != keyring {
+            for name in try await RotationGuard(cluster: cluster, directory: directory).check(
+                stepTo: changed)
+            {
+                print("warning: \(name) is down; it needs all three steps before its next start")
+            }
+        }
         // Afterwards, nothing would tell that the certificate is one of this cluster's.
         if changed.other == nil { try loadCertificate()?.follow(keyring, at: Date()) }
         if changed != keyring { try FileSystem.savePrivateFile(changed.text, as: path) }
@@ -133,6 +148,9 @@ private struct SecretRotation {
         case .next:
             guard let authorityPath else { return }
             print("before `secret use`, give every client \(authorityPath), which has both CAs")
+            print(
+                "for a trust store that reads one certificate per file, each is also in api-ca-*.crt"
+            )
         case .previous:
             print("before `secret drop`, give every S3 client new keys: ingest-cli s3 credentials")
         case nil:

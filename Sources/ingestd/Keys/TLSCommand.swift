@@ -40,10 +40,9 @@ struct TLSCommand: ParsableCommand {
                         : "\(path) is not the certificate that ingestd init --tls created in "
                             + "\(directory); renew it with its issuer, and replace the file")
             }
-            let names =
-                hosts.isEmpty
-                ? issued.certificate.hosts
-                : try APICredentials(addresses: hosts, directory: directory).certifiedHosts
+            let given =
+                hosts.isEmpty ? nil : try APICredentials(addresses: hosts, directory: directory)
+            let names = given?.certifiedHosts ?? issued.certificate.hosts
             let keyring = try ClusterConfiguration(values, dataDirectory: directory)?.secret
             let hasNewAuthority = try issued.replace(for: names, keyring: keyring, at: Date())
             let end = try IssuedCertificate(in: directory, configuredPath: path)?.certificate
@@ -51,6 +50,13 @@ struct TLSCommand: ParsableCommand {
             print(
                 "renewed \(path) until \(WallTime(seconds: Int64(end ?? 0))) for "
                     + names.joined(separator: ", "))
+            let dropped = issued.certificate.hosts.filter { !names.contains($0) }
+            if !dropped.isEmpty {
+                print(
+                    "warning: it is no longer valid for \(dropped.joined(separator: ", ")); to keep a "
+                        + "name, repeat the command with all names")
+            }
+            for warning in given?.warnings ?? [] { print("warning: \(warning)") }
             guard hasNewAuthority else { return }
             print(
                 "it has a new CA, because the key of the previous one is not here; give every "

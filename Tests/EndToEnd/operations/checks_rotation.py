@@ -159,9 +159,12 @@ def mistakes_in_a_rotation_are_reversible(bench):
         rotation.step(ADD, first)
         expect_note(second, 'secret add NEW_FILE` on')
         cluster.distribute_authority(first)
+        expect(len(list(first.directory.glob('api-ca-*.crt'))) == 2, 'the CAs are not in files of their own')
 
         # `use` before the others have added the secret
-        first.ingestd('secret', 'use', rotation.new_secret)
+        refusal = first.ingestd('secret', 'use', rotation.new_secret, status=None)
+        expect('would exclude' in refusal and (second.name in refusal or third.name in refusal), 'use: %s', refusal)
+        first.ingestd('secret', 'use', '--force', rotation.new_secret)
         first.stop()
         first.spawn()
         first.wait_until_listening(ready=False)
@@ -182,7 +185,8 @@ def mistakes_in_a_rotation_are_reversible(bench):
 
         # `drop` before the others use the secret
         first.ingestd('secret', 'use', rotation.new_secret)
-        first.ingestd('secret', 'drop')
+        expect('secret use' in first.ingestd('secret', 'drop', status=None), 'drop precedes use')
+        first.ingestd('secret', 'drop', '--force')
         first.stop()
         first.spawn()
         for server in second, third:
@@ -194,6 +198,7 @@ def mistakes_in_a_rotation_are_reversible(bench):
             rotation.step(DROP, server)
         start_all(cluster)
         expect_note(first, None)
+        expect(not list(first.directory.glob('api-ca-*.crt')), 'the file of the old CA stays')
         writes.write()
         writes.expect_stored()
 
