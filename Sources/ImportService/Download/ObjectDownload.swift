@@ -103,7 +103,8 @@ struct ObjectDownload {
         if let found = md5.take().map({ Hexadecimal.text($0.digest) }), found != head.content.md5 {
             throw SourceFault(
                 .changed,
-                "its MD5 is \(found), not the one in its ETag; it is corrupt at the source")
+                "its MD5 is \(found), not the one in its ETag; it is corrupt at the source. If the "
+                    + "ETags of this source are no MD5s, import with --opaque-etags")
         }
         guard let digest = hash.take().map({ Hexadecimal.text($0.finish()) }),
             digest != object.sha256

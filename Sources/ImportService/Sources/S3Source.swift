@@ -10,6 +10,8 @@ struct S3Source: SourceReader {
 
     let url: SourceURL
     let bucket: S3Bucket
+    /// The user knows that no ETag is an MD5.
+    let hasOpaqueETags: Bool
 
     private var retries: SourceRetries { bucket.client.retries }
 
@@ -52,7 +54,7 @@ struct S3Source: SourceReader {
         let response = try await bucket.send(
             .GET, key: key, headers: SourceClient.headers(range: range, version: known?.version))
         var opened = try response.opened(isRange: range != nil)
-        let etag = Self.etag(in: response.headers)
+        let etag = etag(in: response.headers)
         opened.content.md5 = Self.md5(inETag: etag)
         opened.loadAttributes = { [headers = response.headers] in
             try await loadAttributes(of: key, headers, etag: etag)
@@ -66,13 +68,15 @@ struct S3Source: SourceReader {
     }
 
     /// `nil` if it only looks like an MD5, as Amazon documents for these kinds of objects.
-    private static func etag(in headers: HTTPHeaders) -> String? {
+    private func etag(in headers: HTTPHeaders) -> String? {
         let etag = headers.first(name: "ETag")?.filter { $0 != "\"" }
         let isOpaque =
-            headers.first(name: "x-amz-server-side-encryption")?.hasPrefix("aws:kms") == true
+            hasOpaqueETags
+            || headers.first(name: "x-amz-server-side-encryption")?.hasPrefix("aws:kms") == true
             || headers.contains(name: "x-amz-server-side-encryption-customer-algorithm")
             || headers.first(name: "x-amz-storage-class") == "EXPRESS_ONEZONE"
-        return isOpaque && md5(inETag: etag) != nil || etag?.hasPrefix("W/") == true ? nil : etag
+        return isOpaque && Self.md5(inETag: etag) != nil || etag?.hasPrefix("W/") == true
+            ? nil : etag
     }
 
     /// The content is stored even if its metadata or tags cannot be.

@@ -61,7 +61,9 @@ struct AuthorizedImport: Sendable {
                         try S3Account(environment: environment.settings.environment)
                     }
                 }
-                return try await body(S3Source(url: source, bucket: bucket))
+                return try await body(
+                    S3Source(url: source, bucket: bucket, hasOpaqueETags: parameters.hasOpaqueETags)
+                )
             }
             return try await body(WebSource(client: client, permission: permission, entries: urls))
         }

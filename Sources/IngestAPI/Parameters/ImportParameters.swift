@@ -12,6 +12,8 @@ package struct ImportParameters: Equatable, Sendable {
     package let keepsGoing: Bool
     /// Stores what the symlinks of a mounted directory point to.
     package let followsSymlinks: Bool
+    /// The ETags of a bucket only look like MD5s, so they are neither verified nor kept.
+    package let hasOpaqueETags: Bool
     /// For all peers together.
     package let bytesPerSecond: Int?
     /// Set if the source is one archive to unpack.
@@ -24,7 +26,7 @@ package struct ImportParameters: Equatable, Sendable {
 
     private static let names = [
         "urls", "delete", "keep-going", "rate", "format", "max-expansion", "name-encoding",
-        "ignore", "dereference-symlinks",
+        "ignore", "dereference-symlinks", "opaque-etags",
     ]
     private static let refused = ["draft", "base", "mode", "mtime", "wrap-with-directory"]
 
@@ -34,6 +36,7 @@ package struct ImportParameters: Equatable, Sendable {
         deletes = try reader.flag("delete") ?? false
         keepsGoing = try reader.flag("keep-going") ?? false
         followsSymlinks = try reader.flag("dereference-symlinks") ?? false
+        hasOpaqueETags = try reader.flag("opaque-etags") ?? false
         bytesPerSecond = try reader.size("rate", in: 1024...Int.max)
         archive = try reader.choice("format")
         maxExpansion = try reader.number("max-expansion", in: 0...Int(1) << 53)

@@ -69,6 +69,9 @@ struct ImportCommand: AsyncParsableCommand {
     )
     var dereferenceSymlinks = false
 
+    @Flag(help: "Do not verify or keep the ETags of a bucket in which they only look like MD5s.")
+    var opaqueEtags = false
+
     @Flag(help: "Commit although objects have failed. Their previous versions stay.")
     var keepGoing = false
 
@@ -126,6 +129,7 @@ struct ImportCommand: AsyncParsableCommand {
             "name-encoding": nameEncoding, "ignore": (rules + ignore).joined(separator: "\n"),
             "keep-going": keepGoing ? "true" : nil,
             "dereference-symlinks": dereferenceSymlinks ? "true" : nil,
+            "opaque-etags": opaqueEtags ? "true" : nil,
             "rate": try rate.map { "\(try FlagValue.size($0, flag: "--rate"))" },
             "message": message, "if-version": ifVersion?.description,
         ])
