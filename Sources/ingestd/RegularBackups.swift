@@ -66,6 +66,12 @@ struct RegularBackups: BackgroundWorker {
         }
     }
 
+    /// The times of the files come from the clock of a file server, which may differ from this one.
+    private static func time(inName name: Substring) -> WallTime? {
+        guard name.count > 15 else { return nil }
+        return WallTime("\(name.prefix(13)):\(name.dropFirst(13).prefix(2)):\(name.dropFirst(15))")
+    }
+
     /// - Returns: When the newest one was made, in seconds since 1970.
     private func save(tokens: [UInt8], at time: WallTime) throws -> Int64 {
         // Peers may share the directory.
@@ -77,9 +83,8 @@ struct RegularBackups: BackgroundWorker {
         for name in found where name.hasSuffix(FileSystem.unfinishedSuffix) {
             try FileSystem.removeTree("\(settings.directory)/\(name)")
         }
-        let backups = try found.filter { !$0.hasSuffix(FileSystem.unfinishedSuffix) }.map { name in
-            let status = try FileSystem.loadStatus("\(settings.directory)/\(name)")
-            return (name: name, seconds: status?.modifiedSeconds ?? 0)
+        let backups = found.filter { !$0.hasSuffix(FileSystem.unfinishedSuffix) }.map { name in
+            (name: name, seconds: Self.time(inName: name.dropFirst(prefix.count))?.seconds ?? 0)
         }
         // Others were made by a clock that was wrong; they are the first to go.
         let past = backups.filter { $0.seconds <= time.seconds }

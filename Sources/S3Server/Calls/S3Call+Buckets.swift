@@ -64,6 +64,13 @@ extension S3Call {
         switch existing {
         // Tools create a bucket before they write to it.
         case .current(_, let draft) where draft != DraftID.objects:
+            guard Draft.isValidName(draft) else {
+                throw S3Error(
+                    .invalidBucketName,
+                    "'\(draft)' is not a valid name for a job's draft; use letters, digits, '.', '_' "
+                        + "and '-' but not only digits, as in '\(name.dropLast(draft.count))job-4711'"
+                )
+            }
             _ = try await writableBucket()
             tags = TagSet()
         // An admin could write to another owner's bucket, but must not take it for a new one.

@@ -13,6 +13,19 @@ enum NameWarning {
         if let hidden { Console.shared.warn(hidden) }
     }
 
+    /// Warns if the name of a new dataset is also that of another owner's, which was not changed.
+    static func showOtherOwner(of name: String, _ client: ServiceClient) async {
+        // No failure may fail the finished command.
+        guard let own = await entry(name, owner: nil, client), own.owner != nil,
+            let versions = try? await client.datasets(named: name, owner: nil),
+            let other = versions.first(where: { $0.name == name && $0.owner != own.owner })
+        else { return }
+        let owner = other.ownerName ?? other.owner ?? "none"
+        Console.shared.warn(
+            "this token has created its own dataset '\(name)', and has not changed that of the owner "
+                + "\(owner); to write there, use a token of that owner")
+    }
+
     /// Warns if a dataset already has the name that would select a new tag.
     static func show(forTag tag: String, of version: CatalogVersion, _ client: ServiceClient) async
     {
@@ -43,6 +56,12 @@ enum NameWarning {
                 found.tags[version] != nil || version == "latest" || UInt(version) != nil
             else { continue }
             return hiding(version, of: base, by: name)
+        }
+        for (base, draft) in BucketName.draftReadings(of: name) {
+            guard await entry(base) != nil else { continue }
+            return
+                "'\(name)' is a separate dataset, and hides the draft '\(draft)' of '\(base)' from "
+                + "S3 clients; rename it with ingest-cli dataset rename"
         }
         return nil
     }

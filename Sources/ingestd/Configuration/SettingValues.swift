@@ -89,13 +89,19 @@ struct SettingValues {
     /// Names the durations without a unit that were probably not meant as seconds.
     var unitWarnings: [String] {
         Setting.all.compactMap { setting in
-            guard UInt(setting.defaultValue) == nil, let number = UInt(text(setting)),
-                let usual = GoDuration.parse(setting.defaultValue)
-            else { return nil }
+            guard UInt(setting.defaultValue) == nil, let number = UInt(text(setting)) else {
+                return nil
+            }
             let start = "\(setting.name) is \(number), without a unit, so"
             let advice = "write a unit, as in \(number)d or \(number)s"
             if setting.name == Setting.auditRetention.name {
                 return "\(start) no audit entry is deleted; \(advice)"
+            }
+            guard let usual = GoDuration.parse(setting.defaultValue) else {
+                let isDuration = [Setting.defaultUndoWindow, .undoLimit].contains {
+                    $0.name == setting.name
+                }
+                return isDuration && number > 0 ? "\(start) it means seconds; \(advice)" : nil
             }
             return usual >= .seconds(300) && number <= usual.components.seconds / 10
                 ? "\(start) it means seconds, and its default is \(setting.defaultValue); \(advice)"

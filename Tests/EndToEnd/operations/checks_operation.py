@@ -304,7 +304,8 @@ def backups_are_made_by_themselves_and_the_oldest_go(bench):
     (left / 'state.sqlite').write_bytes(b'half')
     early = folder / (daemon.id[-8:] + '-2999-01-01T000000Z')
     early.mkdir()
-    os.utime(early, (32_472_144_000,) * 2)
+    # The times of a file server say nothing.
+    os.utime(early, (0, 0))
     daemon.start()
     root = add(daemon.api, [Entry('f', random_bytes('backed up', MIB))]).root
     eventually(lambda: not left.exists(), 'a backup that was cut off stays')
