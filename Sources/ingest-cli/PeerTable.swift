@@ -13,6 +13,9 @@ enum PeerTable {
             "VOTER",
         ])
         table.rightAligned = [2, 3, 4, 5]
+        table.terminalLayout = TerminalLayout(
+            columns: ["PEER", "STATE", "CAPACITY", "USED", "FREE", "VOTER"],
+            extras: ["HOST", "ADDRESS", "ZONE", "RESERVED"], elastic: ["PEER"])
         let sorted = peers.sorted { ($0.peername, $0.id) < ($1.peername, $1.id) }
         for peer in sorted {
             guard let storage = peer.storage else {

@@ -143,6 +143,7 @@ struct StatusCommand: AsyncParsableCommand {
         if service.isJSON { return try Console.shared.printLine(JSONBody.encode(pin)) }
         try Console.shared.printLine(pin.cid + (pin.name.isEmpty ? "" : "  \(pin.name)"))
         var table = TextTable(["PEER", "STATE", "SINCE", "ERROR"])
+        table.terminalLayout = TerminalLayout(columns: ["PEER", "STATE", "SINCE"], detail: "ERROR")
         let peers = pin.peerMap.sorted { ($0.value.peername, $0.key) < ($1.value.peername, $1.key) }
         for (id, state) in peers {
             table.add([

@@ -36,6 +36,9 @@ struct TokensCommand: AsyncParsableCommand {
                 "REMOVED",
             ])
             table.rightAligned = [4, 8, 9]
+            table.terminalLayout = TerminalLayout(
+                columns: ["TOKEN", "NAME", "FOR", "USED", "QUOTA"],
+                extras: ["UNTIL", "DATASETS", "LABEL", "OWNER", "REMOVED"], elastic: ["NAME"])
             for token in tokens {
                 table.add([
                     token.id, token.name, token.scopes.joined(separator: ","),

@@ -291,8 +291,8 @@ final class DiskScrubber: BackgroundWorker {
         if begin.duration(to: .now) >= Self.noteInterval { try await note() }
         let found = state
         if found.wholeCount + found.damagedCount == 0 { return }
-        log.notice(
-            "scrub complete",
+        log.log(
+            level: isDisk && found.damagedCount == 0 ? .debug : .notice, "scrub complete",
             metadata: ["whole": "\(found.wholeCount)", "damaged": "\(found.damagedCount)"])
     }
 

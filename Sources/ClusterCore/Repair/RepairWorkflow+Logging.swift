@@ -40,7 +40,7 @@ extension RepairJob {
         case .dropDamaged(let copy):
             log.notice("removed a corrupt replica", metadata: metadata(["peer": "\(copy.peer)"]))
         case .dropSurplus(let copy):
-            log.notice("removed a surplus replica", metadata: metadata(["peer": "\(copy.peer)"]))
+            log.debug("removed a surplus replica", metadata: metadata(["peer": "\(copy.peer)"]))
         case .encode(_, let scheme, _):
             log.notice("encoded a shard", metadata: metadata(["erasure": "\(scheme)"]))
         case .retire: log.notice("converted a shard", metadata: metadata())

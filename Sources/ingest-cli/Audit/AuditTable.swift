@@ -10,6 +10,13 @@ struct AuditTable {
     mutating func lines(for entries: [AuditEntryDocument]) -> [String] {
         let rows = entries.flatMap(Self.rows)
         var table = TextTable(Self.head)
+        if Console.shared.outputIsTerminal {
+            table.terminalLayout = TerminalLayout(
+                columns: ["TIME", "ACTOR", "ACTION", "SUBJECT"], extras: ["ADDRESS", "ROOT"],
+                elastic: ["SUBJECT", "ACTOR"], detail: "DETAILS")
+            for row in rows { table.add(row) }
+            return table.shownLines
+        }
         table.add(widest ?? Self.head)
         for row in rows { table.add(row) }
         let lines = table.lines

@@ -16,6 +16,10 @@ struct DiskTable {
                 "FILES",
             ] + (showsEncryption ? ["ENCRYPTED"] : []))
         table.rightAligned = Set(5...10)
+        table.terminalLayout = TerminalLayout(
+            columns: ["PEER", "PATH", "STATE", "CAPACITY", "USE%", "ENCRYPTED"],
+            extras: ["FREE", "DISK", "FILES", "USED", "HOST", "RESERVED"],
+            elastic: ["PATH", "PEER"])
         for disk in disks {
             let peer = disk.peername.isEmpty ? "…\(disk.peer.suffix(8))" : disk.peername
             let place = [peer, disk.host ?? "", disk.path ?? "(data directory)"]
@@ -31,7 +35,7 @@ struct DiskTable {
         let faults = disks.compactMap { disk in
             disk.fault.flatMap { $0.detail.isEmpty ? nil : "\(disk.name): \($0.detail)" }
         }
-        return table.lines + faults.map { TerminalText.escaped($0) }
+        return table.shownLines + faults.map { TerminalText.escaped($0) }
     }
 
     private static func state(of disk: DiskDocument) -> String {

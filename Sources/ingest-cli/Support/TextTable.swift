@@ -48,11 +48,14 @@ struct TextTable {
         }
     }
 
-    func print() throws {
-        let shown =
-            Console.shared.outputIsTerminal
+    /// The lines for standard output.
+    var shownLines: [String] {
+        Console.shared.outputIsTerminal
             ? lines(forTerminalWidth: max(80, terminalWidth(of: STDOUT_FILENO))) : lines
-        for line in shown { try Console.shared.printLine(line) }
+    }
+
+    func print() throws {
+        for line in shownLines { try Console.shared.printLine(line) }
     }
 }
 
