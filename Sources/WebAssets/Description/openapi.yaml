@@ -1268,6 +1268,7 @@ paths:
         - {name: name-encoding, in: query, description: 'Of the names in a zip that are not marked as UTF-8, such as cp932', schema: {type: string}}
         - {name: ignore, in: query, description: 'Patterns as in a .gitignore, one per line', schema: {type: string}}
         - {name: dereference-symlinks, in: query, description: 'Store what the symlinks of a mounted directory point to, within the allowed prefixes', schema: {type: boolean, default: false}}
+        - {name: opaque-etags, in: query, description: Do not verify or keep ETags that only look like MD5s, schema: {type: boolean, default: false}}
         - {name: keep-going, in: query, description: Commit although objects have failed, schema: {type: boolean, default: false}}
         - {name: rate, in: query, description: Bytes per second that all peers together read, schema: {type: [integer, string]}}
       requestBody:
@@ -1999,6 +2000,8 @@ paths:
       tags: [service]
       operationId: ready
       summary: Readiness probe. Fails until the peer has started with quorum and its voter has rejoined, and after its removal.
+      parameters:
+        - {name: writes, in: query, allowEmptyValue: true, description: 'With any value or none, it also fails while the peer cannot reach the log', schema: {type: string}}
       responses: {"200": *text, 4XX: *failure, 5XX: *unable}
   /ui/:
     get:
@@ -2152,7 +2155,7 @@ components:
         state: {enum: [open, committed, aborted]}
         owner: {type: string, description: The ID of its owner. Only that owner's tokens or an admin can continue or abort it.}
         offset: {type: integer}
-        received: {type: integer, description: Bytes received so far by a single-request upload.}
+        received: {type: integer, description: 'Bytes received so far, acknowledged or not. Set where the offset is not known.'}
         sealed_bytes: {type: integer, description: 'Block bytes in its sealed shards, including those that it took over. Absent once it has released or committed them.'}
         waiting:
           type: object
@@ -2167,6 +2170,10 @@ components:
         length: {type: integer}
         root: {type: string}
         dataset: {$ref: '#/components/schemas/AddedVersion'}
+        last_active: {type: string, format: date-time, description: When its last byte arrived. Absent if the coordinator is unreachable or has restarted.}
+        bytes_per_second: {type: integer, description: The recent rate. Absent while no data arrives.}
+        seconds_left: {type: integer, description: At that rate. Absent if the length is unknown.}
+        idle: {type: boolean, description: 'Its client has gone, or has sent nothing for a minute.'}
         pinned: {type: boolean, description: Present if it has made a version or a plain pin. Whether that is still live.}
         warning: {type: string, description: Present while its root is spread over fewer hosts or zones than usual.}
         error: {$ref: '#/components/schemas/Problem'}

@@ -78,7 +78,7 @@ def _balancer(bench, nodes):
         recipe = recipe.replace(f'{name}:9099', f'127.0.0.1:{node.s3.port} port {node.api.port}')
     expect(not re.search(r'\b909\d\b|bind :', recipe), 'the recipe has an unknown address:\n%s', recipe)
     # The probe has no Host header otherwise, which only a daemon with tokens accepts.
-    recipe = recipe.replace('GET /readyz', 'GET /readyz\n    http-check send hdr Host localhost')
+    recipe = re.sub(r'(GET /readyz.*)', r'\1\n    http-check send hdr Host localhost', recipe)
     (path := bench.directory / 'haproxy.cfg').write_text(recipe)
     process = subprocess.Popen([program, '-db', '-q', '-f', path], stderr=subprocess.DEVNULL)
 
