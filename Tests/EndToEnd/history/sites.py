@@ -1,16 +1,12 @@
 """The installations of the history test. Every connection to a daemon passes through a `Link`."""
 import contextlib
-import re
-import shutil
-import subprocess
 
 from cluster_version import expect_newest_version
-from daemon import CheckSkipped, eventually, expect
 from disks.servers import Server, Servers
 from history.links import Link
-from manual import examples
+from operations.balancer import balancer
 from ports import free_port
-from wire import API, WireError
+from wire import API
 
 SETTINGS = {
     'INGESTD_CLUSTER_COPIES': '2', 'INGESTD_TIMERS_LIVENESS': '1s', 'INGESTD_TIMERS_DISK_PROBE': '1s',
@@ -55,40 +51,11 @@ def three_peers(bench):
     """Clients use one peer's address, a list of all three, and the manual's load balancer."""
     cluster = Servers(bench, peers=3, disks=2)
     site = Site(nodes := [Node(peer) for peer in cluster.peers], cluster)
-    with cluster, _balancer(bench, nodes) as balanced:
+    with cluster, balancer(bench, [(node.api.port, node.s3.port) for node in nodes]) as (api, s3):
         cluster.expect_voters(3)
         for peer in cluster.peers:
             expect_newest_version(peer)
         for first in range(3):
             site.routes.append(([node.api.port for node in nodes[first:] + nodes[:first]], nodes[first].s3.port))
-        site.routes += [balanced] * 2
+        site.routes += [([api], s3)] * 2
         yield site
-
-
-@contextlib.contextmanager
-def _balancer(bench, nodes):
-    if not (program := shutil.which('haproxy') or shutil.which('/usr/sbin/haproxy')):
-        raise CheckSkipped('haproxy is not installed; run Scripts/prerequisites haproxy')
-    api, s3 = free_port(), free_port()
-    recipe, = examples('docs/operations/three-servers.md', 'One address for S3 clients and browsers', ['haproxy'])
-    recipe = recipe.replace(' check-ssl verify none port 9094', '')
-    recipe = recipe.replace('bind :9094', f'bind 127.0.0.1:{api}').replace('bind :9099', f'bind 127.0.0.1:{s3}')
-    for name, node in zip(('one', 'two', 'three'), nodes, strict=True):
-        recipe = recipe.replace(f'{name}:9094', f'127.0.0.1:{node.api.port}')
-        recipe = recipe.replace(f'{name}:9099', f'127.0.0.1:{node.s3.port} port {node.api.port}')
-    expect(not re.search(r'\b909\d\b|bind :', recipe), 'the recipe has an unknown address:\n%s', recipe)
-    # The probe has no Host header otherwise, which only a daemon with tokens accepts.
-    recipe = re.sub(r'(GET /readyz.*)', r'\1\n    http-check send hdr Host localhost', recipe)
-    (path := bench.directory / 'haproxy.cfg').write_text(recipe)
-    process = subprocess.Popen([program, '-db', '-q', '-f', path], stderr=subprocess.DEVNULL)
-
-    def is_ready():
-        expect(process.poll() is None, 'haproxy refuses this configuration:\n%s', recipe)
-        with contextlib.suppress(WireError):
-            return API('127.0.0.1', api).get('/readyz').status == 200
-    try:
-        eventually(is_ready, 'the load balancer does not respond')
-        yield [api], s3
-    finally:
-        process.kill()
-        process.wait()
