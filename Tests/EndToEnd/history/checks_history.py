@@ -20,6 +20,7 @@ def run_history(bench, site):
     expect(add(first.daemon.api, [Entry('seed', b'seed')], name=VERSIONS).root, 'cannot add the first version')
     call(first.daemon.api, 'PUT', f'/catalog/{VERSIONS}/tags/kept', version=1)
     workload = Workload(bench, site)
+    workload.try_each_call()
     nemesis = Nemesis(bench, site, workload)
     faults = nemesis.faults[:3] if bench.is_reduced else bench.random.sample(nemesis.faults, len(nemesis.faults))
     if names := os.environ.get('HISTORY_FAULTS'):

@@ -7,6 +7,7 @@ import threading
 import time
 
 from client import Client
+from daemon import expect
 from datasets.checks_edits import parts
 from forms import add
 from history.linearizability import ANY, FAILED, OK, UNKNOWN, Operation
@@ -30,13 +31,28 @@ class Workload:
         self._threads, self._errors = [], []
         self._client = Client(bench, site.nodes[0].daemon.api)
 
+    def try_each_call(self):
+        """A call that cannot succeed even without a fault would only add unknown outcomes."""
+        calls = (self.s3_put, self.s3_put_if, self.s3_delete, self.http_put, self.cli_put, self.cli_commit,
+                 self.cli_put_to_job, self.cli_discard, self.cli_add, self.cli_remove)
+        for call in calls:
+            call(self._site.routes[0], self._bench.random)
+            expect(self.history[-1].outcome == OK, 'this call fails without a fault:\n%s', self.history[-1])
+
     def start(self):
-        """One client for each list, which picks its calls from that list."""
         s3 = [self.s3_put] * 4 + [self.s3_get] * 4 + [self.s3_delete, self.s3_put_if, self.s3_put_if]
         put = [self.cli_put] * 3 + [self.http_put, self.cli_add, self.cli_put_to_job]
         manage = [self.cli_commit, self.cli_discard, self.cli_remove, self.cli_add, self.cli_put_to_job]
+        self._start([s3] * 4 + [[self.s3_get], put, put, manage])
+
+    def start_contention(self):
+        """Only the writes that peers forward to each other."""
+        self._start([[self.s3_put]] * 10)
+
+    def _start(self, clients):
+        """One client for each list, which picks its calls from that list."""
         self._stop.clear()
-        for calls in [s3] * 4 + [[self.s3_get], put, put, manage]:
+        for calls in clients:
             arguments = calls, random.Random(self._bench.random.random())
             self._threads.append(threading.Thread(target=self._run, args=arguments, daemon=True))
             self._threads[-1].start()
@@ -145,8 +161,9 @@ class Workload:
         """Returns the output. A daemon without tokens ignores the token, which marks the requests of this call."""
         (token := self._bench.directory / f'{operation.tag}.token').write_text(operation.tag)
         options = ['--timeout', f'{TIMEOUT_SECONDS}s'] + ['--retry-for', f'{TIMEOUT_SECONDS}s'] * retries
+        address = ','.join(f'http://127.0.0.1:{port}' for port in route[0])
         command = self._client.start(
-            *words, *options, address=','.join(f'127.0.0.1:{port}' for port in route[0]), INGEST_TOKEN_FILE=str(token))
+            *words, *options, address=address, INGEST_TOKEN_FILE=str(token))
         output = b''.join(command.process.communicate()).decode()
         status = command.process.returncode
         operation.detail = f'ingest-cli {words[0]} exit {status}: {" ".join(output.split())[:300]}'

@@ -115,7 +115,11 @@ class Nemesis:
         def lose(data):
             # The results of adds and edits have one of these fields.
             is_write = b'"cid"' in data or b'"changed"' in data or b'x-amz-meta-cid' in data
-            return None if self._random.random() < (0.5 if is_write else 0.05) else 0
+            if self._random.random() >= (0.5 if is_write else 0.05):
+                return 0
+            # Other clients overwrite a command's key before it retries.
+            time.sleep(self._random.uniform(0.5, 1.5) if b'"changed"' in data else 0)
+            return None
         with self._disturbed(self._client_links(), on_response=lose):
             self._await_calls(120)
 
@@ -135,6 +139,8 @@ class Nemesis:
         """The peer that stores the forwarded writes gets some of them long after their senders have given up."""
         def counts():
             return {node: total_of([node.daemon], FORWARDED) for node in self._site.nodes}
+        self._workload.stop()
+        self._workload.start_contention()
         before = counts()
 
         def silent_nodes():
