@@ -116,6 +116,17 @@ package actor OpenUploads {
         return lease
     }
 
+    /// Restarts the lease of an upload whose client is busy with something other than sending.
+    ///
+    /// - Returns: The lease in seconds; `nil` unless the upload is open and this peer has its journal.
+    package func renewLease(of id: UploadID) async throws -> Int64? {
+        guard maker.peer.storage.journals.uploads.contains(id),
+            try await maker.record(of: id)?.isWritable == true
+        else { return nil }
+        try await maker.renewLease(of: id)
+        return await leaseSeconds(of: id)
+    }
+
     /// Frees memory, and aborts uploads that nobody has touched for long, until the task is cancelled.
     package func sweep() async throws {
         while true {

@@ -140,6 +140,9 @@ final class UploadEngine: @unchecked Sendable {
         return result
     }
 
+    /// Ends a stream with its acknowledged blocks. An incomplete last block is dropped.
+    func sealStream() async throws { try await session.sealStream() }
+
     /// While it is set, input that takes long to unpack ends the append. Any task may call this.
     func setAwaited(_ isAwaited: Bool) { session.isAwaited.store(isAwaited, ordering: .relaxed) }
 

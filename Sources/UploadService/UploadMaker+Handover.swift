@@ -19,7 +19,7 @@ extension UploadMaker {
                 throw UploadServiceError.aborted(id, reason: reason)
             default: break
             }
-            guard upload.isOpen, upload.lease != nil else {
+            guard upload.isOpen, upload.lease != nil, upload.leader == nil else {
                 throw UploadServiceError.notContinuable(id)
             }
             return InheritedShards(of: id, in: state)

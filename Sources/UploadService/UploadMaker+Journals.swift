@@ -18,10 +18,14 @@ extension UploadMaker {
             // Earlier releases cannot read its journal.
             try await peer.versions.require(version: 4, for: "a resumable upload of an archive")
         }
+        if opening.leader != nil {
+            try await peer.versions.require(version: 7, for: "an upload with several streams")
+        }
         return try await withNewSession(
             id, parameters, author: opening.author, expectedByteCount: opening.length,
             isResumable: true, leaseSeconds: opening.isLocalJob == true ? nil : leaseSeconds,
-            continuing: opening.predecessor.flatMap { UploadID($0) }, log: log
+            continuing: opening.predecessor.flatMap { UploadID($0) },
+            joining: opening.leader.flatMap { UploadID($0) }, log: log
         ) { session in
             var opening = opening
             (opening.base, opening.inherited) = (
@@ -142,6 +146,13 @@ extension UploadMaker {
         return max(0, Int64(now) - (status?.modifiedSeconds ?? 0))
     }
 
+    /// Restarts the lease of an open upload that this peer coordinates.
+    package func renewLease(of id: UploadID) async throws {
+        try await peer.storage.workers.run { [path = peer.storage.journals.path(of: id)] in
+            try FileSystem.touch(path)
+        }
+    }
+
     /// What is known of an upload that has been complete.
     package func completed(_ id: UploadID) async throws -> CompleteUpload? {
         guard case .committed(let root, _) = try await record(of: id)?.phase,
@@ -244,7 +255,7 @@ extension UploadMaker {
         let session = makeSession(
             id, options, parameters, token: token, base: base, inherited: inherited,
             isIndexed: opening.isIndexed == true,
-            isResumable: true, log: log)
+            isResumable: true, leader: opening.leader.flatMap { UploadID($0) }, log: log)
         return UploadEngine(
             opening, content: try makeContent(parameters, opening, session), session: session,
             journal: journal, quota: journalQuota, workers: peer.storage.workers, log: log)

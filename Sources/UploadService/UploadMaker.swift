@@ -50,7 +50,7 @@ package struct UploadMaker: Sendable {
     func withNewSession<Upload>(
         _ id: UploadID, _ parameters: AddParameters, author: String?, expectedByteCount: Int?,
         isResumable: Bool, leaseSeconds: Int? = nil, continuing predecessor: UploadID? = nil,
-        log: Logger, open: (UploadSession) async throws -> Upload
+        joining leader: UploadID? = nil, log: Logger, open: (UploadSession) async throws -> Upload
     ) async throws -> Upload {
         var (options, token) = try await admit(parameters, author: author)
         // With a base only new blocks need capacity, and their amount is not known yet.
@@ -70,7 +70,7 @@ package struct UploadMaker: Sendable {
             let session = makeSession(
                 id, options, parameters, token: token, base: base, inherited: inherited,
                 isIndexed: isIndexed, isResumable: isResumable, leaseSeconds: leaseSeconds,
-                log: log)
+                leader: leader, log: log)
             do {
                 return try await open(session)
             } catch let error as CommandRefused where attempt < Self.baseAttemptLimit {
@@ -109,10 +109,11 @@ package struct UploadMaker: Sendable {
     func makeSession(
         _ id: UploadID, _ options: UploadOptions, _ parameters: AddParameters, token: TokenRecord?,
         base: UploadBase?, inherited: InheritedBlocks? = nil, isIndexed: Bool, isResumable: Bool,
-        leaseSeconds: Int? = nil, buffers: Bool = false, log: Logger
+        leaseSeconds: Int? = nil, leader: UploadID? = nil, buffers: Bool = false, log: Logger
     ) -> UploadSession {
         var plan = plan(id, options, parameters, token: token)
         (plan.isResumable, plan.leaseSeconds) = (isResumable, leaseSeconds)
+        plan.leader = leader
         let session = UploadSession(
             plan, in: peer, reader: bases.reader, base: base, inherited: inherited,
             isIndexed: isIndexed,

@@ -21,6 +21,8 @@ package struct UploadOpening: Codable, Sendable {
     var base: BaseSelection?
     /// The upload whose sealed shards this one takes over.
     package var predecessor: String?
+    /// For a stream, the upload that it joins.
+    package var leader: String?
     var inherited: InheritedSelection?
     /// The upload belongs to a job on this peer, so no client could continue it elsewhere.
     var isLocalJob: Bool?
@@ -59,6 +61,7 @@ package struct UploadOpening: Codable, Sendable {
         }
         return query(self) == query(other) && filename == other.filename
             && boundary == other.boundary && predecessor == other.predecessor
+            && leader == other.leader
             && (length == nil || other.length == nil || length == other.length)
     }
 }

@@ -88,9 +88,9 @@ package actor UploadResource {
             }
             let engine = try await loaded()
             engine.setAwaited(false)
-            let task = Task {
-                endsAtLength && engine.length == engine.offset ? try await engine.finish() : nil
-            }
+            let isEnd =
+                endsAtLength && engine.length == engine.offset && engine.opening.leader == nil
+            let task = Task { isEnd ? try await engine.finish() : nil }
             let root = try await root(of: task)
             return (progress(of: engine), root)
         }
@@ -106,7 +106,7 @@ package actor UploadResource {
     ///   - offset: Where the client believes the upload to stand.
     ///   - byteCount: Length of the body, where it is known.
     ///   - length: That of the whole upload, where it is said now.
-    ///   - isLast: Nothing follows; the root is made visible.
+    ///   - isLast: Nothing follows; the root is made visible, or the stream is sealed.
     ///   - endsAtLength: So it is when all bytes are here.
     ///   - wantedRoot: What has to come out of them; nothing else is made visible.
     /// - Returns: Where the upload stands now, and its root if it is complete.
@@ -147,7 +147,14 @@ package actor UploadResource {
                         return await sender.wasWhole()
                     }, acknowledged: sender.acknowledged)
                 let isEnd = isLast || endsAtLength && engine.length == engine.offset
-                return isEnd ? try await engine.finish(expecting: wantedRoot) : nil
+                guard isEnd else { return UploadResult?.none }
+                guard engine.opening.leader != nil else {
+                    return try await engine.finish(expecting: wantedRoot)
+                }
+                try await engine.sealStream()
+                self.engine = nil
+                try await maker.forget(id)
+                return nil
             }
             let root = try await root(of: task, ifCancelled: end)
             return (progress(of: engine), root)

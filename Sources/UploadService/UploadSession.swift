@@ -303,6 +303,15 @@ final class UploadSession: BlockSink {
         }
     }
 
+    /// Seals the last shard of a stream, and leaves its shards to the group.
+    func sealStream() async throws {
+        _ = try await writer.seal()
+        let reason = "the stream is complete"
+        try await peer.driver.performUnlessEnded(.lease(.fence(id, reason: reason)))
+        // A fenced upload keeps its sealed shards, so this releases only what this peer holds.
+        await writer.abort(reason: reason)
+    }
+
     /// Completes the import and leaves the pinning of its root to `joint`.
     func prepareCommit(_ content: any UploadContent, in joint: JointCommit) async throws
         -> (ImportedEntry, ShardedWriter)
@@ -366,12 +375,14 @@ final class UploadSession: BlockSink {
     }
 
     private var compressedSizes: CompressedSizes? {
-        guard writer.plan.options.compresses, writer.blockCount > 0, inherited == nil else {
+        let taken = inherited?.usedShards ?? []
+        guard writer.plan.options.compresses, writer.blockCount > 0 || !taken.isEmpty else {
             return nil
         }
+        let uncompressed = taken.reduce(writer.storedByteCount) { $0 + $1.payloadByteCount }
+        let compressed = taken.reduce(writer.compressedByteCount) { $0 + $1.storedByteCount }
         return CompressedSizes(
-            uncompressedBytes: UInt64(writer.storedByteCount),
-            compressedBytes: UInt64(writer.compressedByteCount))
+            uncompressedBytes: UInt64(uncompressed), compressedBytes: UInt64(compressed))
     }
 
     /// - Returns: The new shards.
@@ -383,7 +394,7 @@ final class UploadSession: BlockSink {
         {
             provenByteCount = 0
         }
-        var reused = inherited?.usedShards ?? []
+        var reused = inherited?.usedShards.map(\.cid) ?? []
         if provenByteCount == nil, let base {
             let listed = Set(reused)
             reused += try await base.usedShards(by: id).filter { !listed.contains($0) }

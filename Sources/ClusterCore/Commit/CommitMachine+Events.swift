@@ -16,6 +16,8 @@ extension CommitMachine {
         package var isResumable = false
         /// How long the upload waits for its coordinator, from cluster version 6 on.
         package var leaseSeconds: Int?
+        /// For a stream, the upload that it joins.
+        package var leader: UploadID?
         /// Saves a command for an upload that is certain to write a shard.
         package var reservesOnOpening = false
         /// The upload is already open and registered, and gets `options` with its last shard.

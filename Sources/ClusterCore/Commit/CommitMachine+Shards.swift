@@ -13,6 +13,9 @@ extension CommitMachine {
     static let marginByteCount = 65_536
 
     mutating func opening(in state: PinsetState) -> Command {
+        if let leader = plan.leader {
+            return .lease(.join(plan.upload, plan.options, leader: leader))
+        }
         if let seconds = plan.leaseSeconds, state.clusterVersion >= 6 {
             return .lease(.open(plan.upload, plan.options, leaseSeconds: seconds))
         }
@@ -140,9 +143,10 @@ extension CommitMachine {
 
     // MARK: Sizes
 
-    /// With a base, the length of the request says nothing about the amount of new data.
+    /// With a base, the length of the request says nothing about the amount of new data. A stream
+    /// does not know its share of the data either.
     private var reservesGradually: Bool {
-        plan.options.base != nil && plan.options.expectedByteCount == nil
+        (plan.options.base != nil || plan.leader != nil) && plan.options.expectedByteCount == nil
     }
 
     private var fullShardByteCount: Int? {

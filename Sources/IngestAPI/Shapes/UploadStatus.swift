@@ -39,6 +39,8 @@ package struct UploadStatus: Equatable, Sendable, Codable {
     package var waiting: Wait?
     /// The open upload that has taken over its sealed shards.
     package var continuedBy: String?
+    /// The IDs of its streams that still accept data.
+    package var streams: [String]?
     /// The root, once it is committed.
     package var root: String?
     /// The version that the commit resulted in.
@@ -58,7 +60,7 @@ package struct UploadStatus: Equatable, Sendable, Codable {
 
     private enum CodingKeys: String, CodingKey {
         case id, state, name, owner, coordinator, opened, offset, received, length, root, error
-        case dataset, warning, waiting
+        case dataset, warning, waiting, streams
         case isPinned = "pinned"
         case lastActive = "last_active"
         case bytesPerSecond = "bytes_per_second"

@@ -103,7 +103,9 @@ extension HealthObservations {
             attachedDisks: state.holders.filter { !$0.isMember }, failureDomain: state.failureDomain
         )
         imports = ImportSurvey(state)
-        waitingUploads = state.waitingUploads.map { UploadStatus($0, in: state) }
+        waitingUploads = state.waitingUploads.filter { $0.leader == nil }.map {
+            UploadStatus($0, in: state)
+        }
     }
 
     /// Adds what depends on the offline holders, so the probes must be complete.

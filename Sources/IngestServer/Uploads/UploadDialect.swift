@@ -14,6 +14,11 @@ extension HTTPField.Name {
     /// Seconds that an upload stays while nothing is sent, where that is to be less than for others.
     static let uploadContinues = HTTPField.Name("Upload-Continues")!
     static let uploadLease = HTTPField.Name("Upload-Lease")!
+    /// The upload that a new stream joins.
+    static let uploadJoins = HTTPField.Name("Upload-Joins")!
+    /// The most streams that one client should send to this peer at a time.
+    static let uploadStreams = HTTPField.Name("Upload-Streams")!
+    static let uploadRenew = HTTPField.Name("Upload-Renew")!
     static let uploadDraftInteropVersion = HTTPField.Name("Upload-Draft-Interop-Version")!
     /// The root of a complete upload.
     static let uploadRoot = HTTPField.Name("Upload-Root")!

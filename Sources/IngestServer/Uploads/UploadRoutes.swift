@@ -72,13 +72,14 @@ struct UploadRoutes: Sendable {
                 try await resumable.open($0)
             },
             Route(.options, "/uploads", scopes: [.read, .ingest], traits: .filtersByToken) { _ in
-                resumable.limits()
+                try await resumable.limits()
             },
             Route(
                 .get, "/uploads/{id}", scopes: [.read, .ingest],
                 traits: [.forwardable, .filtersByToken]
             ) { call in
                 let status = try await upload(call.argument, for: call.token)
+                let renewed = try await resumable.renewal(call)
                 if !call.isForwarded,
                     let response = try await resumable.toldElsewhere(
                         call.request, call.argument, call.context)
@@ -90,6 +91,9 @@ struct UploadRoutes: Sendable {
                     response.headers[.uploadOffset] = "\(offset)"
                     response.headers[.uploadComplete] = status.state == .open ? "?0" : "?1"
                     response.headers[.cacheControl] = "no-store"
+                }
+                if let renewed, let seconds = try await uploads.renewLease(of: renewed) {
+                    response.headers[.uploadLimit] = UploadDialect.limitText(seconds)
                 }
                 return response
             },
@@ -128,7 +132,7 @@ struct UploadRoutes: Sendable {
                 .options, "/uploads/{id}", scopes: [.read, .ingest], traits: .filtersByToken,
                 label: "/uploads"
             ) { _ in
-                resumable.limits()
+                try await resumable.limits()
             },
         ]
     }
@@ -145,7 +149,7 @@ struct UploadRoutes: Sendable {
                 "upload '\(text.prefix(64))' does not exist, or its record has expired; "
                     + "start it again")
         }
-        var status = await addingOffset(to: known, of: record.id)
+        var status = try await addingOffset(to: known, of: record.id)
         monitor.localUploadActivities.describe(record, in: &status)
         status.dataset = try await driver.read { $0.addedVersion(of: record.id) }
         if case .committed(let root, _) = record.phase {
@@ -157,7 +161,8 @@ struct UploadRoutes: Sendable {
     private func openUploads(for token: TokenRecord?) async throws -> [UploadStatus] {
         let found = try await driver.read { state in
             state.allOpenUploads.filter {
-                !$0.isInternal && $0.successor == nil && token?.maySee($0.options) != false
+                !$0.isInternal && $0.successor == nil && $0.leader == nil
+                    && token?.maySee($0.options) != false
             }
             .map { ($0, UploadStatus($0, in: state)) }
         }
@@ -169,18 +174,33 @@ struct UploadRoutes: Sendable {
         }
         var answers: [UploadStatus] = []
         for (record, known) in found {
-            var status = await addingOffset(to: known, of: record.id)
+            var status = try await addingOffset(to: known, of: record.id)
             activities.describe(record, in: &status)
             answers.append(status)
         }
         return answers
     }
 
-    private func addingOffset(to known: UploadStatus, of id: UploadID) async -> UploadStatus {
+    private func addingOffset(to known: UploadStatus, of id: UploadID) async throws -> UploadStatus
+    {
         var status = known
         status.offset = await uploads.offset(of: id).map { UInt64($0) }
+        if let streamed = try await streamedByteCount(of: id) {
+            status.offset = (status.offset ?? 0) + UInt64(streamed)
+        }
         status.received = slots.receivedByteCount(of: id).map { UInt64($0) }
         return status
+    }
+
+    /// What the streams of an upload have stored; `nil` if it has none. Of a stream on another
+    /// peer, only the sealed shards count.
+    private func streamedByteCount(of id: UploadID) async throws -> Int? {
+        let streams = try await driver.read { state in
+            state.streams(of: id).map { ($0.id, state.progress(of: $0.id)?.sealedPayloadByteCount) }
+        }
+        var total = 0
+        for (stream, sealed) in streams { total += await uploads.offset(of: stream) ?? sealed ?? 0 }
+        return streams.isEmpty ? nil : total
     }
 
     /// Most shards of one plan.

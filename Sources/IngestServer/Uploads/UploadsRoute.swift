@@ -18,8 +18,25 @@ struct UploadsRoute: Sendable {
 
     // MARK: - Requests
 
-    func limits() -> Response {
-        Response(status: .noContent, headers: UploadDialect.limits(lease: uploads.leaseSeconds))
+    func limits() async throws -> Response {
+        var fields = UploadDialect.limits(lease: uploads.leaseSeconds)
+        if try await maker.peer.driver.read(.applied, { $0.clusterVersion >= 7 }) {
+            // The other half of the slots stays free for other clients.
+            fields[.uploadStreams] = "\(max(1, slots.limit / 2))"
+        }
+        return Response(status: .noContent, headers: fields)
+    }
+
+    /// Checks that a `GET` with `Upload-Renew` may renew the lease. It precedes forwarding.
+    ///
+    /// - Returns: The upload, if the request renews its lease.
+    func renewal(_ call: APICall) async throws -> UploadID? {
+        guard call.request.headers[.uploadRenew].map(UploadFields.isTrue) == true else {
+            return nil
+        }
+        let id = try Self.id(call.argument)
+        try await checkControl(of: id, by: call.token)
+        return id
     }
 
     /// `POST /uploads`.
@@ -39,7 +56,7 @@ struct UploadsRoute: Sendable {
         if let given, try await maker.record(of: given) != nil {
             try await checkControl(of: given, by: call.token)
         }
-        if let text = request.headers[.uploadContinues], !call.isForwarded {
+        if let text = opening.predecessor ?? opening.leader, !call.isForwarded {
             try await checkControl(of: Self.id(text), by: call.token)
         }
         var isKnown = false
@@ -461,6 +478,12 @@ struct UploadsRoute: Sendable {
             metadata: dialect == .tus ? request.headers[.uploadMetadata] : nil,
             lease: try Self.lease(request))
         opening.predecessor = try request.headers[.uploadContinues].map { "\(try Self.id($0))" }
+        opening.leader = try request.headers[.uploadJoins].map { "\(try Self.id($0))" }
+        let isPlainCAR = parameters.format == .car && parameters.add.base == nil
+        guard opening.leader == nil || isPlainCAR && opening.predecessor == nil else {
+            throw Problem(
+                .badRequest, "Upload-Joins requires format=car, without base or Upload-Continues")
+        }
         return opening
     }
 

@@ -9,6 +9,7 @@ extension UploadLease: WireValue {
         fields.put("fencedAt", optional: fence?.at)
         fields.put("reason", optional: fence?.reason)
         fields.put("successor", optional: fence?.successor)
+        fields.put("group", optional: group)
         return fields.wire
     }
 
@@ -21,6 +22,7 @@ extension UploadLease: WireValue {
                 reason: try fields.take("reason"), at: at,
                 successor: try fields.takeOptional("successor"))
         }
+        group = try fields.takeOptional("group")
         try fields.finish()
     }
 }
@@ -36,6 +38,8 @@ extension LeaseCommand: WireValue {
         case .fence(let id, let reason): .array([4.wire, id.wire, reason.wire])
         case .discard(let id, let reason, let since):
             .array([5.wire, id.wire, reason.wire, since?.wire ?? .null])
+        case .join(let id, let options, let leader):
+            .array([6.wire, id.wire, options.wire, leader.wire])
         }
     }
 
@@ -59,6 +63,7 @@ extension LeaseCommand: WireValue {
         case 5:
             self = .discard(
                 id, reason: try arguments.take(), waitingSince: try arguments.takeNullable())
+        case 6: self = .join(id, try arguments.take(), leader: try arguments.take())
         default: throw .unknownTag(what: what, tag: tag)
         }
         try arguments.finish()

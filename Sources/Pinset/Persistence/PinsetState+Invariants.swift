@@ -149,6 +149,9 @@ extension PinsetState {
             {
                 findings.append("upload \(upload.id) has outlived its successor")
             }
+            if upload.isOpen, let leader = upload.leader, !openUploads.contains(leader) {
+                findings.append("stream \(upload.id) has outlived its leader")
+            }
         }
         let ended = uploads.values.filter { !$0.isOpen }
         if Set(endedUploads) != Set(ended.map(\.id)) || endedUploads.count != ended.count {

@@ -16,9 +16,11 @@ package struct LeaseTracker: Sendable {
     package mutating func expiries(in state: PinsetState, at now: Duration) -> [Command] {
         let earlier = exchange(&waits, with: [:])
         return state.waitingUploads.compactMap { upload in
-            guard let since = state.waitingSince(upload), let lease = upload.lease else {
-                return nil
-            }
+            guard let since = state.waitingSince(upload), let lease = upload.lease,
+                // A group expires with its leader, once none of its streams has a coordinator.
+                upload.leader == nil,
+                !state.streams(of: upload.id).contains(where: state.isProgressing)
+            else { return nil }
             let known = earlier[upload.id].flatMap { $0.since == since ? $0 : nil }
             let wait = known ?? (since, now)
             waits[upload.id] = wait

@@ -7,6 +7,7 @@ extension PinsetState {
         switch command {
         case .open(let id, let options, let seconds):
             try open(id, options, leaseSeconds: seconds)
+        case .join(let id, let options, let leader): try join(id, options, leader: leader)
         case .grant(let id, let seconds):
             let upload = try openRecord(id, for: .content)
             guard upload.options.sources.isEmpty else { throw .wrongPurpose(of: id) }
@@ -45,16 +46,19 @@ extension PinsetState {
         upload.isWritable && waitingSince(upload) == nil
     }
 
-    /// The shards that an open upload and its predecessors have written, with `nil` for an unsealed
-    /// one. Positions are stable: the list only grows, and unsealed shards become sealed.
-    ///
-    /// Reused shards are left out, because they can hold blocks that the client may not read.
+    /// The shards that an open upload, its predecessors and its streams have written.
     package func writtenShards(of id: UploadID) -> [CID?] {
         guard let upload = uploads[id], upload.isOpen, upload.lease != nil else { return [] }
-        return (upload.predecessors + [id]).flatMap { id -> [CID?] in
-            guard let entries = manifests[id]?.entries else { return [] }
-            return entries.prefix(uploads[id]?.lease?.firstReusedNumber ?? .max).map(\.shard)
-        }
+        return writers(of: id).flatMap(ownShards(of:))
+    }
+
+    /// The shards that one open upload has written, with `nil` for an unsealed one. Positions are
+    /// stable: the list only grows, and unsealed shards become sealed.
+    ///
+    /// Reused shards are left out, because they can hold blocks that the client may not read.
+    package func ownShards(of id: UploadID) -> [CID?] {
+        guard openUploads.contains(id), let entries = manifests[id]?.entries else { return [] }
+        return entries.prefix(uploads[id]?.lease?.firstReusedNumber ?? .max).map(\.shard)
     }
 
     /// Whether a shard is readable and has no corrupt file.
@@ -71,9 +75,7 @@ extension PinsetState {
 
     /// Fences an upload that has something to continue, and aborts any other.
     mutating func abandon(_ upload: UploadRecord, reason: String) {
-        let hasShards = ([upload.id] + upload.predecessors).contains {
-            manifests[$0]?.sealedCount ?? 0 > 0
-        }
+        let hasShards = writers(of: upload.id).contains { manifests[$0]?.sealedCount ?? 0 > 0 }
         guard upload.lease != nil, hasShards else {
             return discardUpload(upload.id, reason: reason)
         }
@@ -95,7 +97,8 @@ extension PinsetState {
         }
         var options = given
         if let previous = given.sources.first {
-            options.sources = try continuable(previous, by: given.owner).predecessors + [previous]
+            try checkContinuable(previous, by: given.owner)
+            options.sources = writers(of: previous)
         }
         _ = try openUpload(id, options)
         grantLease(to: id, seconds: leaseSeconds)
@@ -105,11 +108,11 @@ extension PinsetState {
         }
     }
 
-    private func continuable(_ id: UploadID, by owner: String?) throws(Refusal) -> UploadRecord {
-        guard let upload = uploads[id], upload.lease != nil,
+    private func checkContinuable(_ id: UploadID, by owner: String?) throws(Refusal) {
+        guard let upload = uploads[id], upload.lease != nil, upload.leader == nil,
             upload.options.owner.map(currentOwner) == owner.map(currentOwner)
         else { throw .unknownUpload(id) }
-        return upload.isFenced && upload.successor == nil ? upload : try openRecord(id)
+        if !upload.isFenced || upload.successor != nil { _ = try openRecord(id) }
     }
 
     private func leasedRecord(_ id: UploadID) throws(Refusal) -> UploadRecord {
@@ -118,7 +121,7 @@ extension PinsetState {
         return upload
     }
 
-    private mutating func grantLease(to id: UploadID, seconds: Int) {
+    mutating func grantLease(to id: UploadID, seconds: Int) {
         guard let upload = uploads[id], let manifest = manifests[id] else { return }
         var lease = UploadLease(seconds: seconds)
         // An upload of an earlier cluster version did not record where its reused shards begin.

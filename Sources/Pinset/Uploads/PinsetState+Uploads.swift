@@ -71,6 +71,7 @@ extension PinsetState {
     /// Validates a commit and returns the pin that it creates if the root is new.
     func rootRecord(_ id: UploadID, _ commit: UploadCommit) throws(Refusal) -> RootRecord {
         let upload = try openRecord(id, for: .content)
+        guard upload.leader == nil else { throw .wrongPurpose(of: id) }
         guard commit.shardCount >= 0, commit.contentByteCount >= 0, commit.liveByteCount ?? 0 >= 0,
             commit.fileCount ?? 0 >= 0
         else {
@@ -99,8 +100,13 @@ extension PinsetState {
 
     @discardableResult
     mutating func abortUpload(_ id: UploadID, reason: String) throws(Refusal) -> Outcome {
-        _ = try openRecord(id)
-        discardUpload(id, reason: reason)
+        let upload = try openRecord(id)
+        if upload.leader == nil {
+            discardUpload(id, reason: reason)
+        } else {
+            // The sealed shards of a stream belong to its group.
+            abandon(upload, reason: reason)
+        }
         return .done
     }
 
@@ -182,6 +188,9 @@ extension PinsetState {
         }
         for previous in uploads[id]?.predecessors.reversed() ?? [] {
             discardUpload(previous, reason: uploads[previous]?.lease?.fence?.reason ?? "")
+        }
+        for stream in streams(of: id) {
+            discardUpload(stream.id, reason: "upload \(id), which it had joined, has ended")
         }
     }
 

@@ -15,12 +15,16 @@ package struct UploadLease: Equatable, Sendable {
     /// The number of its first reused shard. The shards before it hold only the client's data.
     var firstReusedNumber: Int?
     package var fence: Fence?
+    /// The leader of its group of streams, which may be the upload itself. Needs cluster version 7.
+    var group: UploadID?
 }
 
-/// Commands on resumable uploads. All need cluster version 6.
+/// Commands on resumable uploads. They need cluster version 6.
 package enum LeaseCommand: Equatable, Sendable {
     /// Opens a resumable upload. If the options have a source, it fences and continues that upload.
     case open(UploadID, UploadOptions, leaseSeconds: Int)
+    /// Opens a stream, which stores blocks for the successor of its leader. Needs cluster version 7.
+    case join(UploadID, UploadOptions, leader: UploadID)
     /// Gives a lease to an upload that was opened before cluster version 6.
     case grant(UploadID, leaseSeconds: Int)
     /// Frees the space of the unsealed shards. The coordinator reallocates them when it returns.
@@ -45,6 +49,9 @@ extension UploadRecord {
 
     /// The open upload that has taken over its sealed shards.
     package var successor: UploadID? { isOpen ? lease?.fence?.successor : nil }
+
+    /// For a stream, the upload that it has joined. The stream shares its lease, and ends with it.
+    package var leader: UploadID? { lease?.group.flatMap { $0 == id ? nil : $0 } }
 
     /// The fenced uploads that it continues, oldest first.
     package var predecessors: [UploadID] { lease == nil ? [] : options.sources }

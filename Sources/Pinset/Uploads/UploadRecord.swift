@@ -186,9 +186,11 @@ package struct UploadRecord: Equatable, Sendable {
             || options.request?.isBatch == true
     }
 
-    /// `nil` while it is open, and for an internal upload.
+    /// `nil` while it is open, and for an internal upload or a stream.
     package var ending: Ending? {
         if isInternal { return nil }
+        // A group counts once, as the upload that ends it.
+        if leader != nil || lease?.group != nil && lease?.fence?.successor != nil { return nil }
         return switch phase {
         case .completed: .copied
         case .open: nil

@@ -75,7 +75,9 @@ final class InheritedBlocks {
     }
 
     /// The shards that hold a taken block, in their original order.
-    var usedShards: [CID] { shards.indices.filter { taken[$0].count > 0 }.map { shards[$0].cid } }
+    var usedShards: [ShardDescription] {
+        shards.indices.filter { taken[$0].count > 0 }.map { shards[$0] }
+    }
 
     /// The block, if the digest index agrees with its length. Nothing is known about its links.
     func find(_ cid: CID, byteCount: Int) throws -> Block? {

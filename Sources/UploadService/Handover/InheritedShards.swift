@@ -8,14 +8,31 @@ import ShardReading
 /// The shards of an earlier upload that another one continues with. The journal stores it, so a resume
 /// uses the same shards.
 struct InheritedSelection: Codable, Equatable, Sendable {
+    /// The number of shards that one upload had written.
+    struct Part: Codable, Equatable, Sendable {
+        let upload: String
+        let count: Int
+    }
+
     let upload: String
     /// The length of `PinsetState.writtenShards` when they were selected.
     let count: Int
     /// Positions in that list that were unsealed, unavailable or corrupt.
     var excluded: [Int]
+    /// Set for a group. Its streams grow independently, so that list can change in the middle.
+    var parts: [Part]?
+
+    /// The list as it was when the shards were selected, possibly followed by later shards.
+    func writtenShards(in state: PinsetState) -> [CID?] {
+        guard let parts else { return UploadID(upload).map(state.writtenShards(of:)) ?? [] }
+        return parts.flatMap { part -> [CID?] in
+            let own = UploadID(part.upload).map(state.ownShards(of:)) ?? []
+            return (0..<part.count).map { $0 < own.count ? own[$0] : nil }
+        }
+    }
 }
 
-/// The usable sealed shards of an upload and of its predecessors.
+/// The usable sealed shards of an upload, its predecessors and its streams.
 package struct InheritedShards: Sendable {
     /// Shards whose digest indexes are read concurrently.
     private static let readWidth = 32
@@ -29,17 +46,21 @@ package struct InheritedShards: Sendable {
         let excluded = written.indices.filter { position in
             written[position].map { state.isReusable(shard: $0, offline: offline) } != true
         }
-        self.init(
-            InheritedSelection(upload: "\(upload)", count: written.count, excluded: excluded),
-            written, in: state)
+        var selection = InheritedSelection(
+            upload: "\(upload)", count: written.count, excluded: excluded)
+        if !state.streams(of: upload).isEmpty {
+            selection.parts = state.writers(of: upload).map {
+                InheritedSelection.Part(upload: "\($0)", count: state.ownShards(of: $0).count)
+            }
+        }
+        self.init(selection, written, in: state)
     }
 
     /// Repeats an earlier selection.
     ///
     /// - Throws: `BaseError.changed` if one of its shards cannot be read.
     init(_ selection: InheritedSelection, in state: PinsetState) throws {
-        let written = UploadID(selection.upload).map(state.writtenShards(of:)) ?? []
-        self.init(selection, written, in: state)
+        self.init(selection, selection.writtenShards(in: state), in: state)
         let offline = state.downPeers
         let isReadable = shards.allSatisfy {
             state.shard($0.description.cid).map { state.strength(of: $0, offline: offline) } ?? 0

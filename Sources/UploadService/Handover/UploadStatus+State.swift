@@ -5,7 +5,7 @@ import ShardPlanner
 extension UploadStatus {
     /// What every peer knows about an upload. Only its coordinator can add the offset.
     package init(_ record: UploadRecord, in state: PinsetState) {
-        let progress = (record.predecessors + [record.id]).compactMap(state.progress(of:))
+        let progress = state.writers(of: record.id).compactMap(state.progress(of:))
         self.init(
             id: record.id.description, state: .open, name: record.options.name,
             coordinator: record.options.coordinator.description,
@@ -15,6 +15,8 @@ extension UploadStatus {
             reservedBytes: UInt64(progress.reduce(0) { $0 + $1.reservedByteCount }))
         owner = record.options.owner
         continuedBy = record.successor?.description
+        let writable = state.streams(of: record.id).filter(\.isWritable)
+        if !writable.isEmpty { streams = writable.map(\.id.description) }
         if record.isOpen {
             sealedBytes = UInt64(progress.reduce(0) { $0 + $1.sealedPayloadByteCount })
         }

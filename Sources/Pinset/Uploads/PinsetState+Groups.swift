@@ -1,0 +1,38 @@
+import ShardPlanner
+
+/// Uploads whose blocks arrive in several streams (RFC 0043).
+extension PinsetState {
+    /// The open streams that have joined an upload, by ID.
+    package func streams(of id: UploadID) -> [UploadRecord] {
+        guard uploads[id]?.lease?.group == id else { return [] }
+        return openUploads.compactMap { uploads[$0] }.filter { $0.leader == id }
+            .sorted { $0.id < $1.id }
+    }
+
+    /// The uploads whose sealed shards a successor of this one takes over.
+    package func writers(of id: UploadID) -> [UploadID] {
+        (uploads[id]?.predecessors ?? []) + [id] + streams(of: id).map(\.id)
+    }
+
+    mutating func join(_ id: UploadID, _ options: UploadOptions, leader leaderID: UploadID)
+        throws(Refusal)
+    {
+        let leader = try openRecord(leaderID)
+        guard let lease = leader.lease, leader.leader == nil,
+            leader.options.owner.map(currentOwner) == options.owner.map(currentOwner)
+        else { throw .unknownUpload(leaderID) }
+        guard options.purpose == .content, !options.reusesShards else {
+            throw .wrongPurpose(of: id)
+        }
+        // The upload that completes the group lists all of them as its sources.
+        guard writers(of: leaderID).count < Self.sourceLimit - 1 else {
+            throw .badArgument(
+                "upload \(leaderID) has reached its limit of \(Self.sourceLimit) streams; abort it")
+        }
+        _ = try openUpload(id, options)
+        grantLease(to: id, seconds: lease.seconds)
+        uploads[id]?.lease?.group = leaderID
+        uploads[leaderID]?.lease?.group = leaderID
+        dirty.uploads.append(leaderID)
+    }
+}
