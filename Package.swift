@@ -388,7 +388,8 @@ let package = Package(
             name: "IngestCLITests",
             dependencies: [
                 "FileImport", "ImportPipeline", "Importer", "IngestAPI", "IngestClient",
-                "Multiformats", "PosixIO", "ShardPlanner", "Spill", "Unpacking", "ingest-cli",
+                "Multiformats", "PosixIO", "SeededRandom", "ShardPlanner", "Spill", "Unpacking",
+                "ingest-cli",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ]),
         .testTarget(

@@ -26,6 +26,10 @@ package struct AddInput: Sendable {
     package var includesHidden = false
     package var preservesMode = false
     package var preservesMtime = false
+    /// A single hard disk is fastest if a large file is read by one call at a time.
+    package var readsLargeFilesSerially = false
+    /// Overlaps file calls even if they are fast.
+    var alwaysOverlapsCalls = false
     var clientDirectories = ClientDirectory.all
 
     package init(source: Source) { self.source = source }

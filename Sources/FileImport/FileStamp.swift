@@ -4,6 +4,8 @@ import PosixIO
 /// The attributes that change whenever a file's content does.
 package struct FileStamp: Equatable, Sendable {
     package let bytes: [UInt8]
+    /// Whether its ctime has nanoseconds. Without them, two files can have equal stamps by chance.
+    let isPrecise: Bool
 
     /// Stamps a file whose content has not been read yet.
     ///
@@ -35,5 +37,6 @@ package struct FileStamp: Equatable, Sendable {
         bytes.appendNumber(UInt64(bitPattern: status.changedSeconds))
         bytes.appendNumber(UInt64(status.changedNanoseconds))
         self.bytes = bytes
+        isPrecise = status.changedNanoseconds != 0
     }
 }

@@ -62,6 +62,8 @@ public struct ImportedTree: Sendable {
     public let skippedSpecialPaths: [String]
     /// Skipped hidden files that a data format needs, such as Zarr's `.zarray`: one for each name.
     public let skippedFormatPaths: [String]
+    /// Entries that were removed, renamed or created while the tree was read, and are not in it.
+    public let skippedChangedPaths: [String]
 
     package init(_ root: ImportedEntry, _ omissions: [WalkOmissions]) {
         cid = root.cid
@@ -69,5 +71,6 @@ public struct ImportedTree: Sendable {
         skippedHiddenCount = omissions.reduce(0) { $0 + $1.hiddenCount }
         skippedSpecialPaths = omissions.flatMap(\.specialPaths)
         skippedFormatPaths = omissions.flatMap { $0.formatPaths.values.sorted() }
+        skippedChangedPaths = omissions.flatMap { $0.vanishedPaths + $0.latePaths }
     }
 }

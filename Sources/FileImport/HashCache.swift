@@ -17,28 +17,62 @@ package struct HashCache: Sendable {
     private static let lifetimeSeconds: Int64 = 180 * 86_400
     private static let hasPruned = Atomic(false)
 
-    let directory: String
     private let home: String
-    private let identity: [UInt8]
+    private var identity: [UInt8]
+    /// The directory that names the cache of the dataset's latest import, whatever its path was.
+    private let datasetDirectory: String?
+    /// Whether this is the cache of another path.
+    private(set) var isBorrowed = false
     private let treeNumbers: [[UInt8]: Int]
 
     /// `$XDG_CACHE_HOME/ingest-cli/hashes`, or `nil` without a home directory.
     package static var defaultHome: String? { ClientDirectory.cache.map { $0 + "/hashes" } }
 
-    package init(_ input: AddInput, _ options: ImportOptions, home: String) throws {
+    /// - Parameter dataset: Identifies the destination, if it has a name.
+    package init(_ input: AddInput, _ options: ImportOptions, home: String, dataset: String? = nil)
+        throws
+    {
         var bytes = Array("\(Self.formatVersion) \(options)".utf8)
+        datasetDirectory = try dataset.map {
+            try Self.directory(for: Self.digest(Array("dataset \($0)\0".utf8) + bytes), in: home)
+        }
         for path in try input.absolutePaths() {
             let names = path.split(separator: "/").filter { $0 != "." }
             bytes.appendRun(Array(names.joined(separator: "/").utf8))
         }
         identity = try Self.digest(bytes)
         self.home = home
-        directory = "\(home)/\(Hexadecimal.text(identity.prefix(16)))"
         treeNumbers = Dictionary(zip(input.trees.map(\.name), 0...)) { first, _ in first }
     }
 
+    var directory: String { Self.directory(for: identity, in: home) }
     var path: String { directory + "/files" }
     var nodesPath: String { directory + "/nodes" }
+    var journalPath: String { directory + "/journal" }
+    var journalNodesPath: String { directory + "/journal-nodes" }
+
+    /// This cache, or that of the dataset's latest import if this path has none. The next snapshot
+    /// of a file system has a new path, and the same inodes and times.
+    var readable: HashCache {
+        // A cache that cannot be found or read only costs the time to hash every file.
+        guard let datasetDirectory, (try? FileSystem.loadStatus(path)) == nil,
+            let latest = try? FileSystem.loadFile(datasetDirectory + "/latest", byteLimit: 32)
+        else { return self }
+        var other = self
+        other.identity = latest
+        other.isBorrowed = true
+        return other
+    }
+
+    /// Offers this cache to the dataset's next import from another path.
+    func publish() throws {
+        guard let datasetDirectory else { return }
+        try FileSystem.makeDirectory(datasetDirectory, permissions: 0o700, isDurable: false)
+        let latest = datasetDirectory + "/latest"
+        try FileDescriptor(latest, for: .createOrUpdate, permissions: 0o600)
+            .writeAll(identity, at: 0)
+        try FileSystem.touch(datasetDirectory)
+    }
 
     /// Keys sort bytewise in the order of the walk.
     func key(of path: ImportPath) -> [UInt8] {
@@ -79,6 +113,10 @@ package struct HashCache: Sendable {
             else { continue }
             try FileSystem.removeTree("\(home)/\(String(decoding: name, as: UTF8.self))")
         }
+    }
+
+    private static func directory(for identity: [UInt8], in home: String) -> String {
+        "\(home)/\(Hexadecimal.text(identity.prefix(16)))"
     }
 
     private static func digest(_ bytes: [UInt8]) throws -> [UInt8] {

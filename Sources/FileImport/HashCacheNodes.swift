@@ -10,6 +10,7 @@ package enum HashCacheNodes {
     package static func read(
         _ cache: HashCache, of root: CID, _ body: ([UInt8]) throws -> Void
     ) rethrows {
+        let cache = cache.readable
         // Without the keys, the client has to ask the service about more blocks.
         guard let file = try? FileDescriptor(cache.nodesPath, for: .read),
             let recorded = try? CID(bytes: cache.readFrame(of: file, at: 0)),

@@ -9,8 +9,12 @@ package struct HashCacheReader {
         /// Empty if the file had changed too recently to be trusted.
         let stamp: [UInt8]
         package let file: HashedFile
+        /// Whether it was recorded under another path.
+        var isBorrowed = false
 
-        package func matches(_ current: FileStamp?) -> Bool { current?.bytes == stamp }
+        package func matches(_ current: FileStamp?) -> Bool {
+            current.map { $0.bytes == stamp && ($0.isPrecise || !isBorrowed) } ?? false
+        }
     }
 
     private let cache: HashCache
@@ -21,9 +25,9 @@ package struct HashCacheReader {
     package private(set) var root: CID?
 
     package init(_ cache: HashCache) {
-        self.cache = cache
+        self.cache = cache.readable
         do {
-            file = try FileDescriptor(cache.path, for: .read)
+            file = try FileDescriptor(self.cache.path, for: .read)
             root = try CID(bytes: readFrame())
             offset = HashCache.headerByteCount
         } catch {
@@ -50,6 +54,7 @@ package struct HashCacheReader {
         guard records.isEmpty, file != nil else { return records.first }
         do {
             records = try readFrame().withUnsafeBytes(Self.decode)[...]
+            for index in records.indices where cache.isBorrowed { records[index].isBorrowed = true }
         } catch {
             root = nil
         }

@@ -11,6 +11,8 @@ package final class HashCacheWriter {
     private var lock: DirectoryLock?
     private var outputs: (files: FrameWriter, nodes: FrameWriter)?
     private var failure: (any Error)?
+    /// `nil` if the cache cannot be written.
+    package private(set) var journal: HashJournal?
     /// Files that the pipeline has received and not finished.
     private var pending: ArraySlice<(key: [UInt8], stamp: FileStamp?)> = []
 
@@ -23,6 +25,7 @@ package final class HashCacheWriter {
                 try FrameWriter(cache, path: cache.path),
                 try FrameWriter(cache, path: cache.nodesPath)
             )
+            journal = try HashJournal(cache)
         } catch DirectoryLockError.held {
             // A concurrent import of the same source writes the cache.
         } catch {
@@ -54,16 +57,26 @@ package final class HashCacheWriter {
 
     /// Replaces the previous cache.
     package func commit(root: CID, warn: (String) -> Void) {
-        defer { (outputs, lock, failure) = (nil, nil, nil) }
+        defer { close(warn: warn) }
         do {
             if let failure { throw failure }
             guard let outputs else { return }
             try outputs.nodes.commit(root: root)
             try outputs.files.commit(root: root)
+            try cache.publish()
             try cache.pruneOthers()
         } catch {
             warn("cannot update the hash cache, so the next version may read every file: \(error)")
         }
+    }
+
+    /// Saves the journal for the next attempt, and releases the cache.
+    package func close(warn: (String) -> Void) {
+        journal?.close()
+        if let error = journal?.failure {
+            warn("cannot record the hashed files, so a rerun would read them again: \(error)")
+        }
+        (outputs, journal, lock, failure) = (nil, nil, nil, nil)
     }
 
     private func flushIfFull(_ output: FrameWriter) {

@@ -6,7 +6,7 @@ import PosixIO
 package struct ImportWorkshop: Sendable {
     private let workers: WorkerPool
     private let slabs: SlabPool
-    package let scratch: DiskScratch
+    package let scratch: ClientScratch
 
     package init() throws {
         let count = ProcessorCount.available
@@ -16,9 +16,9 @@ package struct ImportWorkshop: Sendable {
         scratch = Self.makeScratch()
     }
 
-    package static func makeScratch() -> DiskScratch {
+    package static func makeScratch() -> ClientScratch {
         // Not /tmp, which may be memory: what spills is what was too much for that.
-        DiskScratch(directory: environment("TMPDIR") ?? "/var/tmp")
+        ClientScratch(directory: environment("TMPDIR") ?? "/var/tmp")
     }
 
     package func makePipeline(

@@ -8,6 +8,7 @@ package struct LiveFiles: Sendable {
     struct Copy {
         let content: any ScratchFile
         let status: FileStatus
+        let stamp: FileStamp?
     }
 
     /// The pauses between the attempts to copy a file.
@@ -15,7 +16,7 @@ package struct LiveFiles: Sendable {
     private let start: timespec
     /// Files that are known to change. Their times may come from another clock.
     private var changedPaths: Set<String> = []
-    /// Whether a file that keeps changing is left out instead of failing the import.
+    /// Whether an entry that keeps changing or cannot be read is left out instead of failing the import.
     let keepsGoing: Bool
 
     /// Files that change from now on count as live.
@@ -26,7 +27,11 @@ package struct LiveFiles: Sendable {
         self.keepsGoing = keepsGoing
     }
 
-    package mutating func noteChange(_ change: FileChanged) { changedPaths.insert(change.path) }
+    /// - Returns: Whether this is the first change of that file.
+    @discardableResult
+    package mutating func noteChange(_ change: FileChanged) -> Bool {
+        changedPaths.insert(change.path).inserted
+    }
 
     func isLive(_ file: FileDescriptor, _ status: FileStatus) -> Bool {
         changedPaths.contains(file.path)
@@ -48,8 +53,10 @@ package struct LiveFiles: Sendable {
     }
 
     private func attemptCopy(_ file: FileDescriptor) throws -> Copy {
+        let status = try file.loadStatus()
         let copy = Copy(
-            content: try ImportWorkshop.makeScratch().makeFile(), status: try file.loadStatus())
+            content: try ImportWorkshop.makeScratch().makeFile(), status: status,
+            stamp: FileStamp(status))
         var buffer = [UInt8](repeating: 0, count: min(copy.status.byteCount, 1 << 20))
         for offset in stride(from: 0, to: copy.status.byteCount, by: 1 << 20) {
             try Task.checkCancellation()

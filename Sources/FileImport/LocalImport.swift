@@ -4,14 +4,19 @@ import PosixIO
 
 /// Imports the input without sending it.
 package struct LocalImport {
+    /// The reads of a large file that overlap on a slow file system.
+    private static let readCount = 16
+
     let input: AddInput
     let pipeline: ImportPipeline
     let meter: ProgressMeter
-    /// Called for each file in order, and told whether its content comes from a temporary copy. A file
-    /// whose root it returns is not read.
-    package var knownRoot: (WalkedEntry, _ isCopy: Bool) throws -> HashedFile? = { _, _ in nil }
-    /// Called instead for a file that keeps changing. The root that it returns takes the file's place.
-    package var previousRoot: (WalkedEntry) async throws -> HashedFile? = { _ in nil }
+    /// See `TreeWalk.recall`.
+    package var recall: (ImportPath, FileStamp?) throws -> CachedFile = { _, _ in CachedFile() }
+    /// Called for each file in order, and told whether its content comes from a temporary copy.
+    package var willAddFile: (WalkedEntry, _ isCopy: Bool) throws -> Void = { _, _ in }
+    /// Called instead for an entry that keeps changing or cannot be read. The root that it returns
+    /// takes the entry's place.
+    package var previousRoot: (ImportPath) async throws -> HashedFile? = { _ in nil }
 
     package init(input: AddInput, pipeline: ImportPipeline, meter: ProgressMeter) {
         self.input = input
@@ -27,25 +32,7 @@ package struct LocalImport {
                 return (root, pipeline.unpackedTotals.map { [WalkOmissions($0)] } ?? [])
             }
             var omissions: [WalkOmissions] = []
-            for walk in input.walks() {
-                var changing = WalkOmissions().changingFiles
-                while let entry = try walk.next() {
-                    do {
-                        try await add(entry)
-                    } catch let error as FileKeepsChanging where input.live?.keepsGoing == true {
-                        let previous = try await previousRoot(entry)
-                        if let previous { pipeline.addHashedFile(entry.path, previous) }
-                        // Without its only file, there would be nothing to import.
-                        if previous == nil, input.trees.count == 1, entry.path.components.count == 1
-                        {
-                            throw FileChanged(path: error.path)
-                        }
-                        changing.append((error.path, previous != nil))
-                    }
-                }
-                omissions.append(walk.omissions)
-                omissions[omissions.count - 1].changingFiles = changing
-            }
+            for walk in input.walks() { omissions.append(try await add(walk)) }
             if let stream = input.stream, let path = try input.streamPath() {
                 try await add(stream, at: path)
             }
@@ -53,6 +40,10 @@ package struct LocalImport {
             return (root, omissions)
         } catch {
             await pipeline.abandon()
+            // A file that ends early has been truncated since it was opened.
+            if let error = error as? IOError, case .endOfFile = error.cause {
+                throw FileChanged(path: error.path)
+            }
             throw error
         }
     }
@@ -69,7 +60,40 @@ package struct LocalImport {
         return try await pipeline.finish()
     }
 
-    private func add(_ entry: WalkedEntry) async throws {
+    private func add(_ walk: TreeWalk) async throws -> WalkOmissions {
+        walk.recall = recall
+        var failures: [WalkOmissions.Failure] = []
+        for count in 1... {
+            // The walk blocks its thread, which other tasks may be waiting for.
+            if count.isMultiple(of: 64) { await Task.yield() }
+            do {
+                guard let entry = try walk.next() else { break }
+                if let failure = try await add(entry, readers: walk.readers) {
+                    failures.append(failure)
+                }
+            } catch let entry as UnreadableEntry {
+                let isKept = try await keepPrevious(at: entry.path)
+                failures.append(
+                    WalkOmissions.Failure(
+                        path: entry.location, reason: "\(entry.cause)", isKept: isKept))
+            }
+        }
+        var omissions = walk.omissions
+        omissions.failures = failures
+        return omissions
+    }
+
+    private func keepPrevious(at path: ImportPath) async throws -> Bool {
+        try await pipeline.prepare()
+        guard let previous = try await previousRoot(path) else { return false }
+        pipeline.addHashedFile(path, previous)
+        return true
+    }
+
+    /// - Returns: The failure of a file that keeps changing, if the import continues without it.
+    private func add(_ entry: WalkedEntry, readers: WorkerPool?) async throws
+        -> WalkOmissions.Failure?
+    {
         try Task.checkCancellation()
         try await pipeline.prepare()
         let metadata = input.metadata(entry.status)
@@ -78,32 +102,83 @@ package struct LocalImport {
         case .symlink(let target):
             pipeline.addSymlink(entry.path, target: target, metadata)
             meter.add(target.count)
+        case .unopenedFile:
+            guard let root = entry.cached.root else { preconditionFailure("the file is not known") }
+            try willAddFile(entry, false)
+            pipeline.addHashedFile(entry.path, root)
         case .file(let file):
             if let live = input.live, live.isLive(file, entry.status) {
                 guard let copy = try await live.copy(file) else {
-                    throw FileKeepsChanging(path: file.path)
+                    return try await skip(changing: file, at: entry.path)
                 }
-                return try await add(copy, of: entry)
+                try await add(copy, of: entry)
+                return nil
             }
-            if let known = try knownRoot(entry, false) {
-                return pipeline.addHashedFile(entry.path, known)
-            }
+            try willAddFile(entry, false)
             pipeline.beginFile(entry.path, metadata)
-            let status = entry.status
+            try await appendContents(of: entry, file, readers: readers)
+            try pipeline.endFile()
+        }
+        return nil
+    }
+
+    private func skip(changing file: FileDescriptor, at path: ImportPath) async throws
+        -> WalkOmissions.Failure
+    {
+        guard input.live?.keepsGoing == true else { throw FileKeepsChanging(path: file.path) }
+        let isKept = try await keepPrevious(at: path)
+        // Without its only file, there would be nothing to import.
+        if !isKept, input.trees.count == 1, path.components.count == 1 {
+            throw FileChanged(path: file.path)
+        }
+        return WalkOmissions.Failure(
+            path: file.path, reason: "it changed during every attempt to read it", isKept: isKept)
+    }
+
+    private func appendContents(of entry: WalkedEntry, _ file: FileDescriptor, readers: WorkerPool?)
+        async throws
+    {
+        let status = entry.status
+        if let bytes = entry.bytes {
+            try bytes.withUnsafeBytes(pipeline.append)
+            meter.add(bytes.count)
+        } else if input.readsLargeFilesSerially {
+            for range in Self.runs(of: status) {
+                try await append(status.read(range, of: file))
+            }
+        } else if let readers {
+            var reads: [Completion<[UInt8]>] = []
+            for range in Self.runs(of: status) {
+                if reads.count == Self.readCount { try await append(reads.removeFirst().value()) }
+                reads.append(readers.start { try status.read(range, of: file) })
+            }
+            for read in reads { try await append(read.value()) }
+        } else {
             try await pipeline.appendContents(of: file, byteCount: status.byteCount) {
                 [meter] readByteCount in
                 try status.checkUnchanged(file)
                 meter.add(readByteCount)
             }
-            try pipeline.endFile()
         }
     }
 
+    private static func runs(of status: FileStatus) -> some Sequence<Range<Int>> {
+        let (end, step) = (status.byteCount, ImportPipeline.maximumRunByteCount)
+        return stride(from: 0, to: end, by: step).lazy.map { $0..<min(end, $0 + step) }
+    }
+
+    private func append(_ run: [UInt8]) async throws {
+        try Task.checkCancellation()
+        try await pipeline.prepare()
+        try run.withUnsafeBytes(pipeline.append)
+        meter.add(run.count)
+    }
+
     private func add(_ copy: LiveFiles.Copy, of original: WalkedEntry) async throws {
-        let entry = WalkedEntry(path: original.path, content: original.content, status: copy.status)
-        if let known = try knownRoot(entry, true) {
-            return pipeline.addHashedFile(entry.path, known)
-        }
+        let entry = WalkedEntry(
+            path: original.path, content: original.content, status: copy.status, stamp: copy.stamp,
+            cached: original.cached)
+        try willAddFile(entry, true)
         pipeline.beginFile(entry.path, input.metadata(copy.status))
         let (byteCount, limit) = (copy.status.byteCount, ImportPipeline.maximumRunByteCount)
         var buffer = [UInt8](repeating: 0, count: min(byteCount, limit))

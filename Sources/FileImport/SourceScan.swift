@@ -1,7 +1,17 @@
 import PosixIO
 
+package struct SourceSize: Sendable {
+    /// The bytes of the files.
+    package let contentByteCount: Int
+    /// With an allowance for each entry.
+    package let totalByteCount: Int
+}
+
 /// Walks inputs before an upload and reports every unreadable entry, not only the first.
 package struct SourceScan {
+    /// About what an entry adds to its directory and to a shard's index.
+    private static let entryByteCount = 128
+
     private let report: (String) -> Void
     private var failureCount = 0
     private var firstFailure: String?
@@ -20,8 +30,28 @@ package struct SourceScan {
     /// Calls `visit` for each readable entry.
     package mutating func walk(_ input: AddInput, visit: (WalkedEntry) throws -> Void) throws {
         for walk in input.walks() {
+            walk.readsFiles = false
             while let entry = try nextReadableEntry(of: walk) { try visit(entry) }
         }
+    }
+
+    /// - Parameter limit: The walk stops once the total reaches it.
+    package mutating func measure(_ input: AddInput, upTo limit: Int = .max) async throws
+        -> SourceSize
+    {
+        var (contentByteCount, entryCount) = (0, 0)
+        var total: Int { contentByteCount + entryCount * Self.entryByteCount }
+        for walk in input.walks() {
+            walk.readsFiles = false
+            while total < limit, let entry = try nextReadableEntry(of: walk) {
+                // Sparse files can claim any size.
+                let byteCount = entry.kind == .file ? min(entry.status.byteCount, 1 << 60) : 0
+                contentByteCount = min(contentByteCount + byteCount, 1 << 60)
+                entryCount += 1
+                if entryCount.isMultiple(of: 64) { await Task.yield() }
+            }
+        }
+        return SourceSize(contentByteCount: contentByteCount, totalByteCount: total)
     }
 
     package func finish() throws {
@@ -37,7 +67,10 @@ package struct SourceScan {
             try Task.checkCancellation()
             do {
                 return try walk.next()
-            } catch let error where !(error is FileChanged) {
+            } catch  where error is FileChanged || error is UnreadableEntry {
+                // The walk that reads the files deals with these.
+                continue
+            } catch {
                 failureCount += 1
                 firstFailure = firstFailure ?? "\(error)"
                 report("\(error)")

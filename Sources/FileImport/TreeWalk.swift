@@ -1,4 +1,5 @@
 import Importer
+import Multiformats
 import PosixIO
 
 /// An entry of a tree that is being added.
@@ -6,206 +7,155 @@ package struct WalkedEntry {
     package enum Content {
         case directory
         case file(FileDescriptor)
+        /// A file whose content the walk's user does not need.
+        case unopenedFile
         case symlink(target: [UInt8])
     }
 
     package let path: ImportPath
     package let content: Content
     package let status: FileStatus
+    /// For a file, taken before any of its content was read.
+    package var stamp: FileStamp?
+    /// The content of a small file that was read in advance.
+    package var bytes: [UInt8]?
+    package var cached = CachedFile()
 
     package var kind: EntryKind {
         switch content {
         case .directory: .directory
-        case .file: .file
+        case .file, .unopenedFile: .file
         case .symlink: .symlink
         }
     }
 }
 
-/// What a walk has left out.
-package struct WalkOmissions: Sendable {
-    /// Hidden entries, a directory counted as one.
-    package var hiddenCount = 0
-    /// Sockets, FIFOs and devices.
-    package var specialPaths: [String] = []
-    /// Further ones, in an archive with too many to name.
-    package var unnamedSpecialCount = 0
-    /// Files that kept changing, and whether their previous version took their place.
-    package var changingFiles: [(path: String, isKept: Bool)] = []
-    /// The client's own cache and state directories.
-    package var clientPaths: [String] = []
-    /// For each name in `formatFileNames`, the first hidden entry that has it.
-    package var formatPaths: [String: String] = [:]
-    package var warnings = EntryWarnings()
+/// What earlier imports have recorded about a file.
+package struct CachedFile: Sendable {
+    /// Its CID in the hash cache, even if it has changed since.
+    package var previous: CID?
+    /// Set if it is unchanged and none of its content has to be sent.
+    package var root: HashedFile?
+    /// Where the `HashJournal` has the inner nodes of `root`, unless the service has all its blocks.
+    package var nodes: Range<Int>?
 
-    /// The metadata files of Zarr version 2, without which its chunks cannot be read.
-    static let formatFileNames: Set = [".zarray", ".zattrs", ".zgroup", ".zmetadata"]
+    package init() {}
 }
 
 /// Walks one argument of an add depth first, entries in the order of their names' bytes.
 ///
-/// Symlinks are entries unless the input's options or a trailing slash say to follow them.
-/// Memory: the names of the open directories.
+/// Symlinks are entries unless the input's options or a trailing slash say to follow them. On a slow
+/// file system, the calls for the next entries overlap; results and errors keep their order.
+/// Memory: the names of the open directories, and the content of up to 32 small files.
 package final class TreeWalk {
-    private struct Frame {
-        let directory: Directory
-        let status: FileStatus
-        let names: [[UInt8]]
-        var next = 0
+    private struct Upcoming {
+        let listed: TreeListing.Entry
+        var cached = CachedFile()
+        var stamp: FileStamp?
+        var isOpened = false
+        var call: PendingCall<OpenedFile>?
     }
 
-    private let tree: AddInput.Tree
-    private let input: AddInput
-    private let clientDirectories: [FileStatus]
-    private var isStarted = false
-    private var frames: [Frame] = []
-    /// Names from the argument's own down to the innermost open directory.
-    private var path: [[UInt8]] = []
-    package private(set) var omissions = WalkOmissions()
+    private let listing: TreeListing
+    private let latency: CallLatency
+    private var upcoming: [Result<Upcoming, any Error>] = []
+    /// When `false`, a file is opened only if its status leaves doubt that it can be read.
+    package var readsFiles = true
+    /// Called once for each file, in order, possibly some entries ahead of `next`. A file whose root
+    /// it returns is not opened.
+    package var recall: (ImportPath, FileStamp?) throws -> CachedFile = { _, _ in CachedFile() }
 
     init(_ tree: AddInput.Tree, of input: AddInput) {
-        self.tree = tree
-        self.input = input
-        // A directory that cannot be examined is not written either.
-        clientDirectories = input.clientDirectories.compactMap { try? FileSystem.loadStatus($0) }
+        listing = TreeListing(tree, of: input)
+        latency = CallLatency(isAlwaysSlow: input.alwaysOverlapsCalls)
     }
+
+    package var omissions: WalkOmissions { listing.omissions }
+
+    /// The threads that should read large files, if the file system is slow.
+    var readers: WorkerPool? { latency.pool }
 
     /// After an error, the next call continues with the following entry.
     package func next() throws -> WalkedEntry? {
-        if !isStarted {
-            isStarted = true
-            return try start()
+        while true {
+            lookAhead()
+            guard !upcoming.isEmpty else { return nil }
+            if let entry = try complete(upcoming.removeFirst().get()) { return entry }
         }
-        while let frame = frames.last {
-            guard frame.next < frame.names.count else {
-                frames.removeLast()
-                path.removeLast()
-                continue
-            }
-            frames[frames.count - 1].next += 1
-            if let entry = try visit(frame.names[frame.next], in: frame.directory) { return entry }
-        }
-        return nil
     }
 
-    /// The argument itself, which no rule leaves out.
-    private func start() throws -> WalkedEntry {
-        let (argument, follows) = (tree.argument, input.followsArguments || input.followsSymlinks)
-        guard let status = try Directory.current.loadStatus(argument.bytes, followingLinks: follows)
-        else { throw SourceError("\(argument): no such file or directory") }
-        guard
-            let entry = try enter(
-                argument.bytes, in: .current, as: tree.name, status, follows: follows)
-        else {
-            throw SourceError(
-                "\(argument) is a socket, FIFO or device; to upload its contents, "
-                    + "use: ingest-cli add - < \(argument)")
+    private func lookAhead() {
+        let pool = latency.pool
+        while upcoming.count < (pool == nil ? 1 : max(1, FileCalls.width)) {
+            do {
+                guard let listed = try listing.next() else { return }
+                upcoming.append(.success(try prepare(listed, on: pool)))
+            } catch {
+                upcoming.append(.failure(error))
+            }
+        }
+    }
+
+    private func prepare(_ listed: TreeListing.Entry, on pool: WorkerPool?) throws -> Upcoming {
+        var entry = Upcoming(listed: listed)
+        guard case .file = listed.kind else { return entry }
+        if readsFiles {
+            entry.stamp = FileStamp(listed.status)
+            entry.cached = try recall(listed.path, entry.stamp)
+            entry.isOpened = entry.cached.root == nil
+        } else {
+            let status = listed.status
+            entry.isOpened = status.permissions & 0o444 != 0o444 || status.byteCount == 0
+        }
+        guard entry.isOpened, let pool,
+            let permit = DescriptorPermit.take(below: FileCalls.descriptorLimit)
+        else { return entry }
+        entry.call = PendingCall(on: pool) { [open = opener(of: listed), readsFiles] in
+            var file = try open()
+            file.permit = permit
+            if readsFiles { try file.readIfSmall() }
+            return file
         }
         return entry
     }
 
-    /// `nil` for an entry that is left out.
-    private func visit(_ name: [UInt8], in directory: Directory) throws -> WalkedEntry? {
-        var location: String { "\(directory.file.path)/\(RawPath(bytes: name))" }
-        var status: FileStatus
-        do {
-            guard let own = try directory.loadStatus(name) else { return nil }  // gone meanwhile
-            status = own
-            if own.kind == .symbolicLink, input.followsSymlinks {
-                guard let target = try directory.loadStatus(name, followingLinks: true) else {
-                    throw SourceError("\(location): the symlink's target does not exist")
-                }
-                status = target
-            }
-        } catch {
-            if excludes(name, isDirectory: false, at: location) { return nil }
-            throw error
-        }
-        if excludes(name, isDirectory: status.kind == .directory, at: location) { return nil }
-        if status.kind == .directory, clientDirectories.contains(where: status.isSameFile) {
-            omissions.clientPaths.append(location)
-            return nil
-        }
-        do {
-            let entry = try enter(
-                name, in: directory, as: name, status, follows: input.followsSymlinks)
-            if entry == nil { omissions.specialPaths.append(location) }
-            return entry
-        } catch let error as IOError where error.isNotFound {
-            return nil  // removed since its status was read
+    private func opener(of listed: TreeListing.Entry) -> @Sendable () throws -> OpenedFile {
+        let directory = listed.parent?.directory ?? .current
+        let follows = listing.followsLinks(in: listed.parent)
+        return { [name = listed.name, latency] in
+            try OpenedFile(name, in: directory, follows: follows, latency: latency)
         }
     }
 
-    private func excludes(
-        _ name: [UInt8], isDirectory: Bool, at location: @autoclosure () -> String
-    ) -> Bool {
-        if !input.rules.isEmpty,
-            input.rules.ignores(Array(path.dropFirst()) + [name], isDirectory: isDirectory)
-        {
-            return true
-        }
-        guard !input.includesHidden, name.first == UInt8(ascii: ".") else { return false }
-        omissions.hiddenCount += 1
-        let text = String(decoding: name, as: UTF8.self)
-        if WalkOmissions.formatFileNames.contains(text), omissions.formatPaths[text] == nil {
-            omissions.formatPaths[text] = location()
-        }
-        return true
-    }
-
-    /// Opens an entry; `nil` for a socket, FIFO or device.
-    private func enter(
-        _ location: [UInt8], in parent: Directory, as name: [UInt8], _ status: FileStatus,
-        follows: Bool
-    ) throws -> WalkedEntry? {
-        let importPath = try ImportPath(components: path + [name])
-        var shown: String { RawPath(bytes: Array(importPath.joined)).description }
-        switch status.kind {
-        case .directory:
-            let directory = try parent.openDirectory(location, followingLinks: follows)
-            if follows { try rejectCycle(directory, status) }
-            frames.append(
-                Frame(directory: directory, status: status, names: try directory.loadNames()))
-            path.append(name)
-            return WalkedEntry(path: importPath, content: .directory, status: status)
+    /// `nil` for a file that has vanished.
+    private func complete(_ entry: Upcoming) throws -> WalkedEntry? {
+        let (path, status) = (entry.listed.path, entry.listed.status)
+        switch entry.listed.kind {
+        case .directory: return WalkedEntry(path: path, content: .directory, status: status)
+        case .symlink(let target):
+            return WalkedEntry(path: path, content: .symlink(target: target), status: status)
+        case .file where !entry.isOpened:
+            return WalkedEntry(
+                path: path, content: .unopenedFile, status: status, stamp: entry.stamp,
+                cached: entry.cached)
         case .file:
-            if input.preservesMode {
-                omissions.warnings.note(fileMode: status.permissions, at: shown)
+            return try open(entry).map {
+                WalkedEntry(
+                    path: path, content: .file($0.file), status: $0.status, stamp: $0.stamp,
+                    bytes: $0.bytes, cached: entry.cached)
             }
-            return try visit(try parent.openFile(location, followingLinks: follows), importPath)
-        case .symbolicLink:
-            let target = try parent.loadLinkTarget(location)
-            if EntryWarnings.leavesTree(target, depth: path.count) {
-                omissions.warnings.outwardLinks.add(shown)
-            }
-            return WalkedEntry(path: importPath, content: .symlink(target: target), status: status)
-        case .other:
-            return nil
         }
     }
 
-    private func rejectCycle(_ directory: Directory, _ status: FileStatus) throws {
-        for frame in frames where frame.status.isSameFile(as: status) {
-            throw SourceError(
-                "\(directory.file.path): symlink cycle back to \(frame.directory.file.path)"
-            )
+    private func open(_ entry: Upcoming) throws -> OpenedFile? {
+        var call = entry.call
+        func attempt() throws -> OpenedFile? {
+            guard var file = try call.take()?.wait() else { return try opener(of: entry.listed)() }
+            if readsFiles { try file.refreshUnlessRead() }
+            return file
         }
-    }
-
-    private func visit(_ file: FileDescriptor, _ path: ImportPath) throws -> WalkedEntry {
-        let status = try file.loadStatus()
-        // It may have been replaced since its kind was looked at.
-        guard status.kind == .file else { throw FileChanged(path: file.path) }
-        if status.byteCount == 0 {
-            let count = try withUnsafeTemporaryAllocation(byteCount: 1, alignment: 1) { byte in
-                try file.readSome(into: byte, at: 0)
-            }
-            if count > 0 {
-                try status.checkUnchanged(file)
-                throw FileOfUnknownSize(path: file.path)
-            }
-        }
-        return WalkedEntry(path: path, content: .file(file), status: status)
+        guard let parent = entry.listed.parent else { return try attempt() }
+        return try listing.access(entry.listed.name, in: parent, attempt)
     }
 }
 
@@ -231,10 +181,6 @@ package struct FileChanged: Error, CustomStringConvertible {
 }
 
 extension FileStatus {
-    fileprivate func isSameFile(as other: FileStatus) -> Bool {
-        device == other.device && inode == other.inode
-    }
-
     /// - Throws: `FileChanged` if the open file may have been written since this status was read.
     package func checkUnchanged(_ file: FileDescriptor) throws {
         let now = try file.loadStatus()

@@ -23,10 +23,12 @@ extension ServiceClient {
     ///   - lease: How long it stays while nothing is sent, if that is to be shorter than for others.
     ///   - key: With the same one it is the same upload, however often this is called.
     ///   - predecessor: The upload whose sealed shards it takes over.
+    ///   - leader: The upload that it joins as a stream.
     /// - Returns: The upload's ID.
     package func openUpload(
         _ parameters: AddParameters, _ format: UploadParameters.Format, contentType: String?,
-        byteCount: UInt64?, lease: Duration?, key: String, continuing predecessor: String?
+        byteCount: UInt64?, lease: Duration?, key: String, continuing predecessor: String?,
+        joining leader: String? = nil
     ) async throws -> String {
         var items = parameters.queryItems.filter { $0.name != "format" }
         items.append(QueryItem(name: "format", value: format.rawValue))
@@ -42,6 +44,7 @@ extension ServiceClient {
         if let predecessor {
             request.headers.replaceOrAdd(name: "Upload-Continues", value: predecessor)
         }
+        if let leader { request.headers.replaceOrAdd(name: "Upload-Joins", value: leader) }
         if let lease {
             request.headers.replaceOrAdd(
                 name: "Upload-Lease", value: "\(lease.components.seconds)")
@@ -111,6 +114,33 @@ extension ServiceClient {
         } catch {
             throw translated(error)
         }
+    }
+
+    /// Ends a stream, and makes the blocks that it has acknowledged available to its group.
+    func sealStream(_ id: String, at offset: UInt64) async throws {
+        _ = try await call(appending(to: id, at: offset, isLast: true))
+    }
+
+    /// The most streams that a client should send to one address; `nil` before cluster version 7.
+    func streamLimit() async throws -> Int? {
+        do {
+            let headers = try await call(request(.OPTIONS, APIPath.uploads)).headers
+            return headers.first(name: "Upload-Streams").flatMap { Int($0) }
+        } catch let error as ClientError where !error.isPassing {
+            // A proxy may refuse the method. The upload reports errors of the address or the token.
+            return nil
+        }
+    }
+
+    /// Restarts the lease of an upload. Releases up to 0.6.0 only describe it.
+    ///
+    /// - Returns: Its status, and the lease if it has been renewed.
+    func renewLease(of id: String) async throws -> (status: UploadStatus, lease: Duration?) {
+        var request = request(.GET, APIPath.upload(escaped(id)))
+        request.headers.replaceOrAdd(name: "Upload-Renew", value: "?1")
+        let (bytes, headers) = try await call(request)
+        let seconds = headers.first(name: "Upload-Limit")?.split(separator: "max-age=").last
+        return (try decoded(bytes), seconds.flatMap { Int($0) }.map { .seconds($0) })
     }
 
     private func appending(to id: String, at offset: UInt64, isLast: Bool) -> HTTPClientRequest {

@@ -19,6 +19,16 @@ package final class ServiceClient: Sendable {
         selector = EndpointSelector(try configurations.map(ServiceEndpoint.init))
     }
 
+    private init(selector: EndpointSelector) { self.selector = selector }
+
+    /// A client on the same connections that uses another address for as long as that works. It
+    /// must not be shut down.
+    ///
+    /// - Parameter number: Selects the address, modulo their number.
+    package func preferringAddress(_ number: Int) -> ServiceClient {
+        ServiceClient(selector: EndpointSelector(sharing: selector, startingAt: number))
+    }
+
     /// Closes all connections.
     package func shutDown() async {
         for endpoint in selector.endpoints { await endpoint.shutDown() }
@@ -29,6 +39,8 @@ package final class ServiceClient: Sendable {
 
     /// All addresses, separated by commas. It does not change when the client moves to another one.
     package var addressList: String { selector.endpoints.map(\.address).joined(separator: ",") }
+
+    package var addressCount: Int { selector.endpoints.count }
 
     package var hasSeveralAddresses: Bool { selector.endpoints.count > 1 }
 
@@ -252,7 +264,7 @@ extension HTTPClientRequest {
 
     /// Whether it changes nothing, or has a key that every peer honours.
     fileprivate var isIdempotent: Bool {
-        method == .GET || method == .HEAD || headers.contains(name: "Idempotency-Key")
+        [.GET, .HEAD, .OPTIONS].contains(method) || headers.contains(name: "Idempotency-Key")
             || headers.contains(name: "Upload-Offset")
             || url.hasPrefix("/bases/") || url.hasPrefix(APIPath.plans)
     }

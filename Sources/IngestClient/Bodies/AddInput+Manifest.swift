@@ -23,7 +23,7 @@ extension AddInput {
             let byteCount =
                 switch entry.content {
                 case .directory: 0
-                case .file: entry.status.byteCount
+                case .file, .unopenedFile: entry.status.byteCount
                 case .symlink(let target): target.count
                 }
             let described = uploadEntry(entry)
@@ -41,6 +41,7 @@ extension AddInput {
         if old.fingerprints == now.fingerprints { return nil }
         var left = zip(old.fingerprints, now.fingerprints).prefix { $0 == $1 }.count
         for walk in walks() {
+            walk.readsFiles = false
             while let entry = try walk.next() {
                 if left == 0 { return SourceChanged(at: entry.path) }
                 left -= 1

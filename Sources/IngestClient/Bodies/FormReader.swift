@@ -53,11 +53,19 @@ final class FormReader: PieceReader, @unchecked Sendable {
         /// Nil for a stream, which ends when it ends.
         let status: FileStatus?
         var stream: StreamInput?
+        /// The whole content, if the walk has read it.
+        var bytes: [UInt8]?
         var offset = 0
 
         /// Reads until `room` is full or the file ends.
         func fill(_ room: UnsafeMutableRawBufferPointer) throws -> Int {
             if let stream { return try stream.fill(room, from: file) }
+            if let bytes {
+                return bytes[offset..<offset + room.count].withUnsafeBytes {
+                    room.copyMemory(from: $0)
+                    return $0.count
+                }
+            }
             // Not from where the last read ended: bytes may have been passed over.
             return try file.fill(room, at: offset)
         }
@@ -148,9 +156,9 @@ final class FormReader: PieceReader, @unchecked Sendable {
             piece.append(target)
             piece.steps.append(.symlink(described.path, target: target, described.metadata))
         case .file(let file):
-            piece.steps.append(
-                .beginFile(described.path, described.metadata, FileStamp(entry.status)))
-            open = OpenFile(file: file, status: entry.status)
+            piece.steps.append(.beginFile(described.path, described.metadata, entry.stamp))
+            open = OpenFile(file: file, status: entry.status, bytes: entry.bytes)
+        case .unopenedFile: preconditionFailure("the walk of a form opens every file")
         }
     }
 
@@ -192,7 +200,7 @@ final class FormReader: PieceReader, @unchecked Sendable {
             if !isShort, reading.status == nil { return }
         }
         if let status = reading.status {
-            try status.checkUnchanged(reading.file)
+            if reading.bytes == nil { try status.checkUnchanged(reading.file) }
             if let offset = open?.offset, offset < status.byteCount { return }
         }
         piece.steps.append(.endFile)

@@ -59,7 +59,7 @@ final class EntryFingerprint {
         bytes.appendRun(Array("\(entry.kind) \(metadata)".utf8))
         switch content {
         case .directory: break
-        case .file:
+        case .file, .unopenedFile:
             for number in [Int64(status.byteCount), status.modifiedSeconds] {
                 bytes.appendNumber(UInt64(bitPattern: number))
             }

@@ -33,6 +33,13 @@ final class EndpointSelector: Sendable {
         state = Mutex(State(current: remembered ?? 0, isFixed: addresses.count == 1))
     }
 
+    /// Shares the connections of another selector, and begins at the given address.
+    init(sharing other: EndpointSelector, startingAt number: Int) {
+        endpoints = other.endpoints
+        memoryPath = nil
+        state = Mutex(State(current: number % endpoints.count, isFixed: endpoints.count == 1))
+    }
+
     var current: ServiceEndpoint { endpoints[state.withLock(\.current)] }
 
     var isAnyReachable: Bool { state.withLock(\.isReachable) }

@@ -19,6 +19,8 @@ struct Predecessor: @unchecked Sendable {
     var shardCount = 0
     /// The blocks in its sealed shards, for a source whose leaves can be omitted.
     var blocks: BaseBlocks?
+    /// Whether further streams can join it.
+    var isJoinable = false
 }
 
 /// Decides how long a client waits for a coordinator before it continues through another peer.
@@ -95,13 +97,24 @@ extension UploadContext {
 
     /// The open upload that has the shards of this one; `nil` if it has been committed or aborted.
     ///
-    /// - Parameter listsBlocks: Whether the source can omit stored leaves.
-    func predecessor(_ upload: String, listsBlocks: Bool) async throws -> Predecessor? {
+    /// Its streams are sealed first, so that all the blocks that they have acknowledged count.
+    ///
+    /// - Parameters:
+    ///   - listsBlocks: Whether the source can omit stored leaves.
+    ///   - isRerun: An earlier process has left the upload, rather than a failure in this one.
+    func predecessor(_ upload: String, listsBlocks: Bool, isRerun: Bool = false) async throws
+        -> Predecessor?
+    {
         try await retrying {
             var status = try await client.uploadIfKnown(upload)
             while let next = status?.continuedBy { status = try await client.uploadIfKnown(next) }
+            if let open = status, let streams = open.streams {
+                try await seal(streams)
+                status = try await client.uploadIfKnown(open.id)
+            }
             guard let status, status.state == .open || status.waiting != nil else { return nil }
             var found = Predecessor(upload: status.id, shardCount: status.shardsSealed)
+            found.isJoinable = status.waiting == nil
             do {
                 if listsBlocks {
                     found.blocks = try await .sealed(
@@ -111,8 +124,26 @@ extension UploadContext {
                 return nil
             }
             let stored = ByteCountText.text(Int(clamping: status.sealedBytes ?? 0))
-            notify("continuing upload \(status.id) through \(client.address); \(stored) are stored")
+            let verb = isRerun && found.isJoinable ? "resuming" : "continuing"
+            notify("\(verb) upload \(status.id) through \(client.address); \(stored) are stored")
             return found
+        }
+    }
+
+    /// A stream without a coordinator stays as it is, and only its sealed shards count.
+    private func seal(_ streams: [String]) async throws {
+        try await withThrowingDiscardingTaskGroup { group in
+            for id in streams {
+                group.addTask {
+                    do {
+                        try await UploadStream(self, client: client, resuming: id).seal()
+                    } catch
+                        where error is UploadStranded || (error as? ClientError)?.endsUpload == true
+                    {
+                        // The list of the stored blocks shows what has to be sent again.
+                    }
+                }
+            }
         }
     }
 }

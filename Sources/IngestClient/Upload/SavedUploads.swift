@@ -17,6 +17,8 @@ struct SavedUpload: Codable {
     var batch: String?
     /// The upload that this one continues.
     var predecessor: String?
+    /// Set for the leader of a group of streams, which has no body.
+    var isGroup: Bool?
 
     struct Base: Codable {
         var root: String

@@ -17,18 +17,20 @@ extension SourceUpload {
         var upload = self
         try await context.adoptSavedUpload(identity)
         try upload.lockSavedState()
-        let report = EntryReport()
-        let onEntry: EntryLog.Handler = { [onEntry = context.onEntry] in
+        defer { leases.stop() }
+        let onEntry: EntryLog.Handler = { [report, onEntry = context.onEntry] in
             if report.admit() { try onEntry($0) }
         }
         var isRetry = false
-        var live = input.live ?? LiveFiles(keepsGoing: false)
+        upload.live = input.live ?? LiveFiles(keepsGoing: false)
         var restartCount = 0
         while true {
             upload.context.onEntry = onEntry
             let failure: any Error
             do {
-                return try await upload.attempt(listsBase: isRetry)
+                let outcome = try await upload.attempt(listsBase: isRetry)
+                removeJournal()
+                return outcome
             } catch {
                 failure = error
             }
@@ -48,10 +50,11 @@ extension SourceUpload {
             {
                 let change = cause as? FileChanged
                 let what = change.map { "\($0.path) changed" } ?? (cause as? SourceChanged)?.what
-                context.notify("starting over because the source changed: \(what ?? "")")
-                if let change { live.noteChange(change) }
+                let verb = stranded == nil ? "starting over" : "reading the source again"
+                context.notify("\(verb) because the source changed: \(what ?? "")")
+                if let change { upload.live.noteChange(change) }
                 restartCount += 1
-                upload.input.live = live
+                upload.input.live = upload.live
             } else if stranded != nil, !isChanged, restartCount < Self.restartLimit {
                 if stranded?.cause != nil { restartCount += 1 }
                 if let error = cause as? ClientError, error.errorCode == .shardUnreadable {
@@ -88,11 +91,17 @@ extension SourceUpload {
     /// If the upload has ended instead, the next attempt learns how from the saved state.
     private mutating func prepareToContinue(_ upload: String) async throws {
         try lockSavedState()
+        try await findPredecessor(upload, isRerun: false)
+    }
+
+    mutating func findPredecessor(_ upload: String, isRerun: Bool) async throws {
         do {
-            predecessor = try await context.predecessor(upload, listsBlocks: omitsStoredLeaves)
+            predecessor = try await context.predecessor(
+                upload, listsBlocks: omitsStoredLeaves, isRerun: isRerun)
         } catch {
             throw UploadInterruption.stillOpen(upload: upload, cause: error)
         }
+        if let predecessor { leases.keep(predecessor.upload, client) }
     }
 
     /// Hashes the source against its base without uploading it or changing the cache.
@@ -109,7 +118,7 @@ extension SourceUpload {
     }
 
     /// Other sources are sent whole, and the service discards what the base has.
-    private var isPlannable: Bool {
+    var isPlannable: Bool {
         // Directories of the same name are merged, so a path would not identify its source.
         !isArchive && input.archive == nil && input.stream == nil
             && Set(input.trees.map(\.name)).count == input.trees.count
@@ -131,9 +140,14 @@ extension SourceUpload {
     ///   includes a dead node whose children are gone.
     private mutating func attempt(listsBase: Bool) async throws -> Outcome {
         if predecessor == nil, let saved = try lockedState?.load() {
-            try await context.awaitCoordinator(of: saved.upload)
-            if isPlannable || saved.predecessor != nil, let outcome = try await resume(saved) {
-                return outcome
+            leases.keep(saved.upload, client)
+            if saved.isGroup == true {
+                try await resumeGroup(saved.upload)
+            } else {
+                try await context.awaitCoordinator(of: saved.upload)
+                if isPlannable || saved.predecessor != nil, let outcome = try await resume(saved) {
+                    return outcome
+                }
             }
         }
         guard let found = try await context.describeBase(name: parameters.pin.name) else {
@@ -145,7 +159,8 @@ extension SourceUpload {
         }
         let cache = try makeCache()
         let base =
-            listsBase
+            // The files in the journal are recognized only by leaves that are known to be stored.
+            listsBase || predecessor != nil
             ? try await context.baseBlocks(found.root)
             : try await context.baseBlocks(found, cache: cache, isSubtree: parameters.target != nil)
         guard let base else { return try await sendWithoutBase() }
@@ -154,15 +169,22 @@ extension SourceUpload {
 
     /// A form fails if any entry changes. A plan fixes the tree first and then needs only its bytes.
     private mutating func sendWithoutBase() async throws -> Outcome {
-        guard input.live != nil || predecessor != nil, isPlannable else { return try await send() }
+        guard isPlannable else { return try await send() }
+        let size = predecessor == nil ? try await measureIfStreamed() : nil
+        guard size != nil || input.live != nil || predecessor != nil else {
+            return try await send()
+        }
         let none = BaseBlocks.none(scratch: context.workshop.scratch)
-        return try await send(plannedAgainst: none, cache: makeCache())
+        return try await send(plannedAgainst: none, cache: makeCache(), size: size)
     }
 
-    private mutating func send(plannedAgainst base: BaseBlocks, cache: HashCache?) async throws
-        -> Outcome
-    {
-        let plan = try await makePlan(base, cache: cache)
+    private mutating func send(
+        plannedAgainst base: BaseBlocks, cache: HashCache?, size: SourceSize? = nil
+    ) async throws -> Outcome {
+        let plan =
+            context.isResumable
+            ? try await planWhileStreaming(base, cache: cache, size: size)
+            : try await makePlan(base, cache: cache)
         context.onEntry = { _ in }
         return try await partial(plan).send()
     }
@@ -198,12 +220,19 @@ extension SourceUpload {
         return nil
     }
 
-    private func partial(_ plan: VersionPlan) -> SourceUpload {
+    /// This upload with the parameters of a CAR that has no base.
+    var sendingBlocks: SourceUpload {
         var upload = self
-        upload.plan = plan
-        upload.parameters.totals = plan.totals
         upload.parameters.format = .car
         upload.parameters.overrides = ImportOptions.Overrides()
+        upload.parameters.base = nil
+        return upload
+    }
+
+    private func partial(_ plan: VersionPlan) -> SourceUpload {
+        var upload = sendingBlocks
+        upload.plan = plan
+        upload.parameters.totals = plan.totals
         upload.parameters.base = plan.base.isNone ? nil : plan.base.root.description
         return upload
     }
@@ -218,18 +247,42 @@ extension SourceUpload {
                     + "XDG_CACHE_HOME")
             return nil
         }
-        return try HashCache(input, parameters.importOptions(), home: home)
+        return try makeCache(in: home)
     }
 
-    /// - Parameter newBlocks: Set for a preview.
-    private func makePlan(
-        _ base: BaseBlocks, cache: HashCache?, newBlocks: (any BlockSink)? = nil
+    private func makeCache(in home: String) throws -> HashCache {
+        let name = parameters.pin.name
+        let dataset = "\(name)\0\(parameters.target?.path.description ?? "")"
+        return try HashCache(
+            input, parameters.importOptions(), home: home, dataset: name.isEmpty ? nil : dataset)
+    }
+
+    private func removeJournal() {
+        guard isPlannable, let home = HashCache.defaultHome else { return }
+        do {
+            try HashJournal.remove(makeCache(in: home))
+        } catch {
+            context.notify("cannot clean the hash cache: \(error)")
+        }
+    }
+
+    /// - Parameters:
+    ///   - newBlocks: Set for a preview.
+    ///   - contentByteCount: The size of the source, if it has been measured.
+    func makePlan(
+        _ base: BaseBlocks, cache: HashCache?, newBlocks: (any BlockSink)? = nil,
+        streams: StreamGroup? = nil, contentByteCount: Int? = nil
     ) async throws -> VersionPlan {
         let meter = ProgressMeter()
+        meter.totalByteCount = contentByteCount
+        let measuring = streams != nil && contentByteCount == nil ? measure(for: meter) : nil
+        defer { measuring?.cancel() }
         let writer = newBlocks == nil ? cache.map(HashCacheWriter.init) : nil
+        defer { writer?.close(warn: context.notify) }
         let planner = try VersionPlanner(
             parameters.importOptions(), base: base, log: EntryLog(cache: writer, context.onEntry),
-            workshop: context.workshop)
+            workshop: context.workshop, streams: streams)
+        planner.usesJournal = !context.rehashes
         planner.cache = context.rehashes ? nil : cache.map(HashCacheReader.init)
         // The paths of a put's source are not those of its base, and it reports no file counts.
         if parameters.target == nil, !base.isNone {
@@ -242,9 +295,9 @@ extension SourceUpload {
         }
         base.lookupBudget = max(base.lookupBudget, (planner.baseFileCount ?? 0) / 16)
         planner.lookUp = { [context] in try await context.lookUp($0, in: base) }
-        (planner.newBlocks, planner.inherited) = (newBlocks, predecessor?.blocks)
+        (planner.newBlocks, planner.inherited) = (newBlocks, streams?.stored ?? predecessor?.blocks)
         do {
-            let plan = try await context.progress.showing(meter, totalByteCount: nil) {
+            let plan = try await context.progress.showing(meter, totalByteCount: contentByteCount) {
                 try await planner.plan(input, meter: meter)
             }
             writer?.commit(root: plan.root.cid, warn: context.notify)

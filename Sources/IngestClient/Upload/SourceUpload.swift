@@ -13,7 +13,7 @@ package struct SourceUpload: Sendable {
     /// Shorter forms are sent again as a whole sooner than two more requests are made.
     private static let resumableByteCount: UInt64 = 16 << 20
     /// What cannot be read again nobody goes on with when this process is killed. The input may be silent for a while.
-    private static let streamLease = Duration.seconds(86_400)
+    static let streamLease = Duration.seconds(86_400)
 
     package internal(set) var input: AddInput
     var parameters: AddParameters
@@ -26,6 +26,10 @@ package struct SourceUpload: Sendable {
     var lockedState: SavedUploads?
     /// Set when this upload continues with the sealed shards of another.
     var predecessor: Predecessor?
+    /// The files that have changed since the upload began.
+    var live = LiveFiles(keepsGoing: false)
+    let report = EntryReport()
+    let leases = LeaseKeeper()
 
     package init(
         _ input: AddInput, _ parameters: AddParameters, identity: [String],
@@ -105,7 +109,7 @@ package struct SourceUpload: Sendable {
             return try input.makeManifest(MultipartWriter(seed: (0, 0)), report: context.notify)
         }
         return SourceManifest(
-            bodyByteCount: plan.summary.sentByteCount, fingerprints: plan.fingerprints)
+            bodyByteCount: plan.bodyByteCount, fingerprints: plan.fingerprints)
     }
 
     /// What cannot be read again is kept in memory until the service has it.
@@ -206,6 +210,10 @@ package struct SourceUpload: Sendable {
             if let upload { throw await outcome(of: error, upload, memory) }
             // The saved state still leads to the predecessor.
             if predecessor == nil { forget(memory) }
+            if let predecessor, (error as? ClientError)?.rulesOutRetry == true {
+                await abort(predecessor.upload)
+                forget(memory)
+            }
             throw error
         }
     }
@@ -216,11 +224,16 @@ package struct SourceUpload: Sendable {
     {
         let format: UploadParameters.Format =
             isArchive ? .car : input.archive == nil ? .multipart : .tar
-        let contentType = format == .multipart ? work.contentType : nil
-        let opening = {
-            @Sendable [
-                client, parameters, predecessor, key = work.key, byteCount = work.body.byteCount
-            ] in
+        return try await open(
+            format, contentType: format == .multipart ? work.contentType : nil,
+            byteCount: work.body.byteCount, lease: lease, key: work.key, &retries)
+    }
+
+    func open(
+        _ format: UploadParameters.Format, contentType: String? = nil, byteCount: UInt64?,
+        lease: Duration?, key: String, _ retries: inout Retries
+    ) async throws -> String {
+        let opening = { @Sendable [client, parameters, predecessor] in
             try await client.openUpload(
                 parameters, format, contentType: contentType, byteCount: byteCount, lease: lease,
                 key: key, continuing: predecessor?.upload)
@@ -384,11 +397,11 @@ package struct SourceUpload: Sendable {
         }
     }
 
-    private func warnOfForgetting(_ error: IOError) {
+    func warnOfForgetting(_ error: IOError) {
         context.notify("cannot save the resume state, so a rerun would start over: \(error)")
     }
 
-    private func forget(_ memory: SavedUploads?) {
+    func forget(_ memory: SavedUploads?) {
         do {
             try memory?.remove()
         } catch {
@@ -411,8 +424,7 @@ package struct SourceUpload: Sendable {
                 old.fingerprints == manifest.fingerprints ? nil : "its new blocks differ"
             }
         if let change {
-            // What its predecessors have stored is still useful.
-            if predecessor != nil, try await context.isOpen(saved.upload) {
+            if await keepsShardsAfterChange(), try await context.isOpen(saved.upload) {
                 context.notify("the source changed: \(change)")
                 throw UploadStranded(upload: saved.upload)
             }
@@ -450,16 +462,28 @@ package struct SourceUpload: Sendable {
         }
     }
 
+    /// Whether another upload continues with the sealed shards when the source has changed.
+    private func keepsShardsAfterChange() async -> Bool {
+        if predecessor != nil { return true }
+        guard isPlannable else { return false }
+        // While the service cannot be asked, keeping the upload loses nothing.
+        return (try? await context.supportsStreams()) ?? true
+    }
+
     /// What to tell of a failure, and what becomes of the upload.
     private func outcome(
         of error: any Error, _ upload: String, _ memory: SavedUploads?
     ) async -> any Error {
+        let isChanged = error is FileChanged || error is SourceChanged
+        if predecessor != nil && Self.needsNewPlan(after: error) {
+            return UploadStranded(upload: upload, cause: error)
+        }
+        if isChanged, await keepsShardsAfterChange() {
+            return UploadStranded(upload: upload, cause: error)
+        }
         let isOver: Bool
         switch error {
         case is UploadStranded: return error
-        // What its predecessors have stored is still useful.
-        case _ where predecessor != nil && Self.needsNewPlan(after: error):
-            return UploadStranded(upload: upload, cause: error)
         case is SourceChanged, is FileChanged, is FileOfUnknownSize, is CARError, is UnpackError,
             ImportError.pathConflict, ImportError.hardLinkWithoutFile:
             await abort(upload)
@@ -472,6 +496,13 @@ package struct SourceUpload: Sendable {
             forget(memory)
             return error
         }
+        return await leaveOpen(upload, after: error, memory)
+    }
+
+    /// Keeps an upload for a rerun, if that could find it.
+    func leaveOpen(_ upload: String, after error: any Error, _ memory: SavedUploads?) async
+        -> any Error
+    {
         guard memory != nil else {
             await abort(upload)
             return error

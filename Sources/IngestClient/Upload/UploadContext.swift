@@ -8,6 +8,11 @@ package struct UploadContext: Sendable {
     let pace: SendPace?
     let sizeLimit: RequestSizeLimit
     let notify: NoticeHandler
+    let streamSupport = StreamSupport()
+    /// The streams of one upload; `nil` chooses the number.
+    package var streamCount: Int?
+    /// The uploads that run concurrently, and share the default number of streams.
+    package var jobCount = 1
     /// When `false`, an upload is a single request without retries.
     package var isResumable = true
     package var base = UploadBase.newestVersion

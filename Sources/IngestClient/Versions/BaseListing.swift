@@ -37,14 +37,14 @@ final class BaseListing {
         return try CID(bytes: bytes)
     }
 
-    /// - Returns: `nil` unless the base has a regular file at that path.
-    func file(at names: ArraySlice<[UInt8]>) async throws -> HashedFile? {
+    /// The root of the entry at that path, of any kind; `nil` if the base has none.
+    func entry(at names: ArraySlice<[UInt8]>) async throws -> (root: HashedFile, isFile: Bool)? {
         guard let cid = try await cid(at: names) else { return nil }
         let item = try UnixFSItem(cid, try await blocks.block(cid, soon: []))
-        guard item.node.isFile else { return nil }
-        return HashedFile(
+        let root = HashedFile(
             cid: cid, cumulativeByteCount: UInt64(item.cumulativeByteCount),
-            fileByteCount: UInt64(item.node.fileByteCount))
+            fileByteCount: item.node.isFile ? UInt64(item.node.fileByteCount) : 0)
+        return (root, item.node.isFile)
     }
 
     private func load(_ directory: CID) async throws {

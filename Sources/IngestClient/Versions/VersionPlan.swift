@@ -13,9 +13,14 @@ package struct VersionPlan: @unchecked Sendable {
     /// The size of the whole tree, which the service cannot derive from a partial CAR.
     let totals: AddParameters.Totals
     let base: BaseBlocks
+    /// Without the leaves that streams have stored.
     let recipe: ArchiveRecipe
     /// Equal for plans that produce the same CAR.
     let fingerprints: [UInt64]
+
+    var bodyByteCount: UInt64 {
+        UInt64(CARHeader(roots: [root.cid]).encoded.count) + recipe.byteCount
+    }
 }
 
 extension RecipeBody {

@@ -7,52 +7,53 @@ import Spill
 
 /// Imports a source locally and collects the blocks that its base lacks.
 ///
-/// The plan depends only on the source and the base's blocks, never on the cache: a file is skipped
-/// only if none of its blocks would be sent. If the base's blocks are not all known, those that the
+/// The plan depends only on the source and the stored blocks, never on the cache: a file is skipped
+/// only if none of its content would be sent. If the base's blocks are not all known, those that the
 /// cache does not account for are looked up in batches.
 final class VersionPlanner: BlockSink {
     private struct PendingFile {
-        let file: ArchiveRecipe.File
-        /// Whether the cache describes the base, so that `cached` is the file's CID there.
+        let path: ImportPath
+        /// `nil` unless it is read.
+        var file: ArchiveRecipe.File?
+        var stamp: FileStamp?
+        /// Whether the cache describes the base, so that `cached.previous` is the file's CID there.
         let isCacheOfBase: Bool
-        let cached: CID?
+        let cached: CachedFile
         /// Its content may change before it is sent, so the recipe holds the bytes themselves.
         var isCopy = false
     }
 
-    /// A block that is sent unless a lookup finds it in the base.
-    private struct Candidate {
-        let cid: CID
-        let byteCount: Int
-        let section: ArchiveRecipe.Section
-        /// The file that has its content, numbered in the order of the walk.
-        let source: (number: Int, file: ArchiveRecipe.File)?
-    }
-
     /// Bounds the memory of the candidates.
-    private static let candidateByteLimit = 4 << 20
+    private static let candidateByteLimit = 16 << 20
 
     private let options: ImportOptions
     private let base: BaseBlocks
     private let log: EntryLog
     private let workshop: ImportWorkshop
-    private let recipe: ArchiveRecipe
+    private let router: BlockRouter
+    private let streams: (any LeafStreams)?
     private let keys: CIDKeys
     private let planned: SpillTable
     /// Files that the pipeline has received and not finished. Leaves belong to the first.
     private var pending: ArraySlice<PendingFile> = []
     private var fileOffset = 0
     private var fileNumber = 0
-    private var fileInRecipe: Int?
-    private var candidates: [Candidate] = []
+    /// Whether the first pending file has had a leaf. The nodes before that are directories.
+    private var hasLeaf = false
+    /// Blocks that are sent unless a lookup finds them in the base.
+    private var candidates: [PlannedBlock] = []
     private var candidateByteCount = 0
     private var counts = VersionSummary.FileCounts()
     private var storedByteCount: UInt64 = 0
     private var contentByteCount: UInt64 = 0
-    private var fingerprint: UInt64 = 0
+    /// Whether a directory of the base was kept, whose files have not been counted.
+    private var hasUncountedFiles = false
+    private var meter = ProgressMeter()
     private var listingFailure: (any Error)?
 
     var cache: HashCacheReader?
+    /// Whether the files that interrupted imports have hashed are recognized.
+    var usesJournal = false
     /// Compares paths when the cache does not describe the base.
     var listing: BaseListing?
     /// The number of regular files in the base, if the service has counted them.
@@ -64,84 +65,159 @@ final class VersionPlanner: BlockSink {
     /// Also receives each block of the partial CAR. Requires an exhaustive `base`.
     var newBlocks: (any BlockSink)?
 
-    init(_ options: ImportOptions, base: BaseBlocks, log: EntryLog, workshop: ImportWorkshop) throws
-    {
+    /// - Parameter streams: Takes the new leaves while the source is read, if there are many.
+    init(
+        _ options: ImportOptions, base: BaseBlocks, log: EntryLog, workshop: ImportWorkshop,
+        streams: (any LeafStreams)? = nil
+    ) throws {
         let seed = UInt64.random(in: 0...UInt64.max)
         self.options = options
         self.base = base
         self.log = log
         self.workshop = workshop
-        recipe = try ArchiveRecipe(scratch: workshop.scratch)
+        self.streams = streams
+        router = try BlockRouter(streams: streams, scratch: workshop.scratch)
         keys = CIDKeys(seed: seed)
         planned = SpillTable(scratch: workshop.scratch, memoryEntryLimit: 1 << 16, seed: seed)
     }
 
-    /// - Parameter meter: Counts the bytes that are read.
+    /// - Parameter meter: Counts the bytes that are read, or with streams those that are done.
     func plan(_ input: AddInput, meter: ProgressMeter) async throws -> VersionPlan {
+        self.meter = meter
+        router.meter = streams == nil ? nil : meter
         var job = LocalImport(
-            input: input, pipeline: try workshop.makePipeline(options, sink: self), meter: meter)
-        job.knownRoot = knownRoot
+            input: input, pipeline: try workshop.makePipeline(options, sink: self),
+            meter: streams == nil ? meter : ProgressMeter())
+        job.recall = recall
+        job.willAddFile = willAddFile
         job.previousRoot = previousRoot
         let (root, omissions) = try await job.run()
         try await settleCandidates()
+        let recipe = try await router.finish()
         try log.closeBefore(root)
-        counts.removed = baseFileCount.map { max(0, $0 - counts.changed - counts.unchanged) }
+        var totals = AddParameters().totals
+        if !hasUncountedFiles {
+            counts.removed = baseFileCount.map { max(0, $0 - counts.changed - counts.unchanged) }
+            totals.contentByteCount = Int(clamping: contentByteCount)
+            totals.fileCount = counts.new + counts.changed + counts.unchanged
+        }
         let summary = VersionSummary(
             base: base.root, files: input.stream == nil && input.archive == nil ? counts : nil,
             // A stream or an archive is not read twice, so all of it is sent.
             sentByteCount: input.stream != nil || input.archive != nil
                 ? UInt64(meter.byteCount)
-                : UInt64(CARHeader(roots: [root.cid]).encoded.count) + recipe.byteCount,
+                : UInt64(CARHeader(roots: [root.cid]).encoded.count) + recipe.byteCount
+                    + (streams?.sentByteCount ?? 0),
             storedByteCount: storedByteCount,
             reusedByteCount: max(root.cumulativeByteCount, storedByteCount) - storedByteCount)
-        var totals = AddParameters().totals
-        totals.contentByteCount = Int(clamping: contentByteCount)
-        totals.fileCount = counts.new + counts.changed + counts.unchanged
         return VersionPlan(
             root: root, omissions: omissions, summary: summary, totals: totals, base: base,
             recipe: recipe,
-            fingerprints: [root.cid.multihashKey32.word0, fingerprint])
+            fingerprints: [root.cid.multihashKey32.word0, router.fingerprint])
     }
 
     // MARK: Files
 
-    private func knownRoot(_ entry: WalkedEntry, isCopy: Bool) throws -> HashedFile? {
-        let stamp = FileStamp(entry.status)
-        let record = cache?.record(for: entry.path)
-        log.cache?.expect(entry.path, stamp)
-        let isCacheOfBase = cache?.root?.asV1 == base.root.asV1
-        pending.append(
-            PendingFile(
-                file: ArchiveRecipe.File(entry.path, entry.status), isCacheOfBase: isCacheOfBase,
-                cached: record?.file.cid, isCopy: isCopy))
+    private var journal: HashJournal? { log.cache?.journal }
+    private var isCacheOfBase: Bool { cache?.root?.asV1 == base.root.asV1 }
+
+    private func recall(_ path: ImportPath, _ stamp: FileStamp?) throws -> CachedFile {
+        let record = cache?.record(for: path)
+        var cached = CachedFile()
+        cached.previous = record?.file.cid
         if isCacheOfBase, !base.isExhaustive, let cid = record?.file.cid, !cid.isIdentity {
             try base.insert(cid)
         }
-        guard let record, record.matches(stamp), base.isComplete || record.file.cid.codec == .raw,
-            try base.contains(record.file.cid)
-        else { return nil }
-        return record.file
+        if let record, record.matches(stamp), try isInBase(file: record.file.cid) {
+            cached.root = record.file
+        } else if usesJournal, let hashed = journal?.record(for: path, stamp) {
+            if try isInBase(file: hashed.file.cid) {
+                cached.root = hashed.file
+            } else if try hasStoredLeaves(hashed) {
+                cached.root = hashed.file
+                cached.nodes = hashed.nodes
+            }
+        }
+        return cached
     }
 
-    private func previousRoot(_ entry: WalkedEntry) async throws -> HashedFile? {
-        let names = entry.path.components.dropFirst(options.wrap ? 0 : 1)
-        // A listing that is lost to the counts must not be mistaken for a base without the file.
-        if let listingFailure { throw listingFailure }
-        guard let previous = try await listing?.file(at: names) else { return nil }
-        log.cache?.expect(entry.path, nil)
+    private func isInBase(file cid: CID) throws -> Bool {
+        try (base.isComplete || cid.codec == .raw) && base.contains(cid)
+    }
+
+    /// Whether the journal has all inner nodes of a file, and the service has all of its leaves.
+    private func hasStoredLeaves(_ record: HashJournal.Record) throws -> Bool {
+        var (rest, nodes) = (record.nodes, Set<CID>())
+        func isAvailable(_ cid: CID) throws -> Bool {
+            guard let inline = cid.identityData else {
+                return try nodes.contains(cid) || inherited?.contains(cid) == true
+                    || base.contains(cid)
+            }
+            return try inline.withUnsafeBytes { try DAGLinks.links(of: cid, $0) }
+                .allSatisfy(isAvailable)
+        }
+        while !rest.isEmpty {
+            // With a corrupt journal, the file is read again.
+            guard let (cid, bytes) = try? journal?.takeNode(from: &rest),
+                try DagPBNode(decoding: bytes).links.allSatisfy({ try isAvailable($0.cid) })
+            else { return false }
+            nodes.insert(cid)
+        }
+        return try isAvailable(record.file.cid)
+    }
+
+    /// Plans the inner nodes of a file that is not read, and counts its stored leaves.
+    private func restore(_ root: HashedFile, nodes: Range<Int>) async throws {
+        var rest = nodes
+        while !rest.isEmpty, let (cid, bytes) = try journal?.takeNode(from: &rest) {
+            for link in try DagPBNode(decoding: bytes).links where try isUnplanned(link.cid) {
+                storedByteCount += link.tsize
+            }
+            _ = try bytes.withUnsafeBytes { try consider(cid, BlockBytes(payload: $0)) }
+            try await settleCandidatesIfDue()
+        }
+        if try isUnplanned(root.cid) { storedByteCount += root.cumulativeByteCount }
+    }
+
+    private func willAddFile(_ entry: WalkedEntry, isCopy: Bool) {
+        log.cache?.expect(entry.path, entry.stamp)
+        let isRead = entry.cached.root == nil
         pending.append(
             PendingFile(
-                file: ArchiveRecipe.File(entry.path, entry.status), isCacheOfBase: true,
-                cached: previous.cid))
-        return previous
+                path: entry.path, file: isRead ? ArchiveRecipe.File(entry.path, entry.status) : nil,
+                stamp: entry.stamp, isCacheOfBase: isCacheOfBase, cached: entry.cached,
+                isCopy: isCopy))
+    }
+
+    private func previousRoot(_ path: ImportPath) async throws -> HashedFile? {
+        let names = path.components.dropFirst(options.wrap ? 0 : 1)
+        // A listing that is lost to the counts must not be mistaken for a base without the entry.
+        if let listingFailure { throw listingFailure }
+        guard let previous = try await listing?.entry(at: names) else { return nil }
+        if !previous.isFile { hasUncountedFiles = true }
+        log.cache?.expect(path, nil)
+        var cached = CachedFile()
+        cached.previous = previous.root.cid
+        pending.append(PendingFile(path: path, isCacheOfBase: true, cached: cached))
+        return previous.root
     }
 
     func entryDone(_ entry: ImportedEntry) async throws {
         try log.entryDone(entry)
-        guard entry.kind == .file, let done = pending.popFirst() else { return }
-        (fileOffset, fileNumber) = (0, fileNumber + 1)
+        guard entry.kind == .file, let done = pending.first else { return }
+        if done.file != nil {
+            journal?.finishFile(entry, at: done.path, done.stamp)
+        } else {
+            if let root = done.cached.root, let nodes = done.cached.nodes {
+                try await restore(root, nodes: nodes)
+            }
+            // Without streams, the meter of a source that is not read twice measures the upload.
+            if streams != nil { meter.skip(Int(clamping: entry.fileByteCount)) }
+        }
+        pending.removeFirst()
+        (fileOffset, fileNumber, hasLeaf) = (0, fileNumber + 1, false)
         contentByteCount += entry.fileByteCount
-        var previous = done.cached
+        var previous = done.cached.previous
         if !done.isCacheOfBase { previous = try await cidInBase(of: done, now: entry.cid) }
         if previous == nil {
             counts.new += 1
@@ -154,7 +230,7 @@ final class VersionPlanner: BlockSink {
 
     private func cidInBase(of done: PendingFile, now cid: CID) async throws -> CID? {
         do {
-            let names = done.file.path.components.dropFirst(options.wrap ? 0 : 1)
+            let names = done.path.components.dropFirst(options.wrap ? 0 : 1)
             if let listing { return try await listing.cid(at: names) }
         } catch  where error is ClientError || error is VerificationError {
             // The counts must not fail an upload, e.g. with a token that cannot read the base.
@@ -166,49 +242,61 @@ final class VersionPlanner: BlockSink {
     // MARK: Blocks
 
     func put(_ cid: CID, _ block: BlockBytes) async throws {
-        log.put(cid, block)
-        let content = contentRange(cid, block)
-        defer { fileOffset += content.count }
-        guard try !base.contains(cid),
-            try planned.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
-        else { return }
-        if try inherited?.contains(cid) == true,
-            !block.prefix.isEmpty || cid.isFileLeaf(head: block.payload, byteCount: block.byteCount)
-        {
-            storedByteCount += UInt64(block.byteCount)
-            return
+        if block.isLeaf(cid) {
+            hasLeaf = true
+        } else if hasLeaf {
+            journal?.addNode(cid, block.payload)
         }
-        var section = ArchiveRecipe.Section(
-            head: [], content: fileOffset..<fileOffset + content.count)
-        CARWriter.appendSectionHead(cid, blockByteCount: block.byteCount, to: &section.head)
-        section.head.append(contentsOf: block.prefix)
-        section.head.append(contentsOf: block.payload[..<content.lowerBound])
-        section.tail.append(
-            contentsOf: UnsafeRawBufferPointer(rebasing: block.payload[content.upperBound...]))
-        section.tail.append(contentsOf: block.suffix)
-        let source = content.isEmpty ? nil : pending.first.map { (fileNumber, $0.file) }
-        candidates.append(
-            Candidate(cid: cid, byteCount: block.byteCount, section: section, source: source))
-        candidateByteCount += section.head.count + section.tail.count
-        if base.isExhaustive || candidates.count == BaseDocument.lookupLimit
+        guard try consider(cid, block) else { return }
+        try await settleCandidatesIfDue()
+        try await newBlocks?.put(cid, block)
+    }
+
+    /// Whether this is the first mention of a block that the base is not known to have.
+    private func isUnplanned(_ cid: CID) throws -> Bool {
+        try !cid.isIdentity && !base.contains(cid)
+            && planned.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
+    }
+
+    /// - Returns: Whether the block has become a candidate.
+    private func consider(_ cid: CID, _ block: BlockBytes) throws -> Bool {
+        log.put(cid, block)
+        let (content, isLeaf) = (contentRange(cid, block), block.isLeaf(cid))
+        defer { fileOffset += content.count }
+        let isNew = try isUnplanned(cid)
+        guard isNew, try !isLeaf || inherited?.contains(cid) != true else {
+            if isNew { storedByteCount += UInt64(block.byteCount) }
+            if isLeaf { router.meter?.add(block.payload.count) }
+            return false
+        }
+        var candidate = PlannedBlock(cid, block, content: content, at: fileOffset, isLeaf: isLeaf)
+        if !content.isEmpty {
+            candidate.source = pending.first?.file.map { (fileNumber, $0) }
+            if router.needsContent { candidate.keepContent(of: block, in: content) }
+        }
+        candidates.append(candidate)
+        candidateByteCount += candidate.memoryByteCount
+        return true
+    }
+
+    private func settleCandidatesIfDue() async throws {
+        if base.isExhaustive || candidates.count >= BaseDocument.lookupLimit
             || candidateByteCount >= Self.candidateByteLimit
         {
             try await settleCandidates()
         }
-        try await newBlocks?.put(cid, block)
     }
 
     private func settleCandidates() async throws {
         let isUncertain = !base.isExhaustive
         if !base.isExhaustive, !candidates.isEmpty { try await lookUp?(candidates.map(\.cid)) }
-        for candidate in candidates where try !isUncertain || !base.contains(candidate.cid) {
-            if let source = candidate.source, source.number != fileInRecipe {
-                try recipe.append(.file(source.file))
-                fileInRecipe = source.number
+        for candidate in candidates {
+            if try isUncertain && base.contains(candidate.cid) {
+                if candidate.isLeaf { router.meter?.add(candidate.byteCount) }
+                continue
             }
-            try recipe.append(.section(candidate.section))
+            try await router.add(candidate)
             storedByteCount += UInt64(candidate.byteCount)
-            fingerprint = fingerprint &* 0x100_0000_01B3 &+ candidate.cid.multihashKey32.word0
         }
         candidates.removeAll(keepingCapacity: true)
         candidateByteCount = 0
@@ -224,5 +312,12 @@ final class VersionPlanner: BlockSink {
         guard block.payload.first == 0x0a else { return 0..<0 }
         // Symlinks and empty directories are not leaves of a file.
         return (try? UnixFSLeaf.payloadRange(of: block.payload, cid: cid)) ?? 0..<0
+    }
+}
+
+extension BlockBytes {
+    /// Whether the block is a leaf of a file, which the service can take over without reading it.
+    fileprivate func isLeaf(_ cid: CID) -> Bool {
+        !prefix.isEmpty || cid.isFileLeaf(head: payload, byteCount: byteCount)
     }
 }

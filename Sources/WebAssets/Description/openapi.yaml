@@ -281,6 +281,7 @@ paths:
         - {name: Upload-Complete, in: header, description: '?1 if the body contains the entire upload', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Lease, in: header, description: 'Seconds of inactivity before the upload expires; can only shorten the configured lease', schema: {type: integer, minimum: 1}}
         - {name: Upload-Continues, in: header, description: 'ID of an upload of the same owner. The new upload ends it and takes over its sealed shards, so that their blocks are not stored again. Needs cluster version 6', schema: {type: string}}
+        - {name: Upload-Joins, in: header, description: 'ID of an open upload of the same owner. The new upload is a stream of it, and takes a CAR without a root. Completing a stream seals its shards, which the upload that continues the joined one takes over. Needs cluster version 7', schema: {type: string}}
         - {name: Idempotency-Key, in: header, description: Repeating a request with the same key and token returns the same upload, schema: {type: string, minLength: 1, maxLength: 256}}
       requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary}}}}
       responses:
@@ -298,7 +299,7 @@ paths:
       summary: Get upload limits and supported tus extensions.
       security: [{token: [read, ingest]}]
       responses:
-        "204": {description: 'See the Upload-Limit and Tus-* headers.'}
+        "204": {description: 'See the Upload-Limit and Tus-* headers. From cluster version 7 on, Upload-Streams has the most streams that one client should send to this peer.'}
         4XX: *failure
   /uploads/{id}/blocks:
     parameters: [{name: id, in: path, required: true, schema: {type: string, examples: [0123456789abcdef0123456789abcdef]}}]
@@ -321,6 +322,8 @@ paths:
       operationId: upload
       summary: Get the progress or result of an upload.
       security: [{token: [read, ingest]}]
+      parameters:
+        - {name: Upload-Renew, in: header, description: '?1 restarts the lease, if the token may continue the upload. Upload-Limit then has the lease', schema: {enum: ['?0', '?1']}}
       responses:
         "200":
           description: The upload status.
@@ -2167,6 +2170,7 @@ components:
             until: {type: string, format: date-time}
             note: {type: string, description: 'Its owner and its space, and the commands that continue or release it.'}
         continued_by: {type: string, description: The ID of the open upload that has taken over its sealed shards.}
+        streams: {type: array, items: {type: string}, description: The IDs of its streams that still accept data.}
         length: {type: integer}
         root: {type: string}
         dataset: {$ref: '#/components/schemas/AddedVersion'}

@@ -26,7 +26,8 @@ struct AddCommand: AsyncParsableCommand {
             entries. Nothing is unpacked to disk.
 
             The client also computes the root and fails if the service's root differs. Rerun an \
-            interrupted command to resume it (not possible for standard input and pipes).
+            interrupted command to resume it (not possible for standard input and pipes). What is \
+            stored is not sent again, even if the source has changed.
 
             Files that change during the upload are read again. One that keeps changing fails the \
             upload with exit code 6, unless --keep-going is set.
@@ -149,6 +150,7 @@ struct AddCommand: AsyncParsableCommand {
             var input = $0
             input.preservesMode = importFlags.preserveMode
             input.preservesMtime = importFlags.preserveMtime
+            input.readsLargeFilesSerially = transferFlags.streams == 1
             return input
         }
     }
@@ -187,7 +189,8 @@ struct AddCommand: AsyncParsableCommand {
         _ inputs: [AddInput], ignoring rules: TypedFile?, _ parameters: AddParameters,
         _ client: ServiceClient, _ bar: ProgressBar
     ) async throws -> Bool {
-        let context = try makeContext(client, bar)
+        var context = try makeContext(client, bar)
+        context.jobCount = min(jobs, inputs.count)
         let target = try await targetDataset(parameters, context)
         let (uploads, batch) = try await makeUploads(
             inputs, ignoring: rules,

@@ -30,6 +30,11 @@ struct DryRun {
             if report(omissions) { isPartial = true }
             var plan = try sink.finish(root: root.cid)
             let placement = try await place(&plan)
+            let byteCount = plan.shards.reduce(0) { $0 + $1.fileByteCount }
+            if context.mayUseStreams(for: input, newByteCount: byteCount) {
+                Console.notify(
+                    "the shards are estimates: each stream of an upload fills shards of its own")
+            }
             try print(plan, placement, version.map { VersionReport($0.summary) })
         }
         return isPartial

@@ -65,8 +65,8 @@ struct SourceFlags: ParsableArguments {
 
     @Flag(
         help: ArgumentHelp(
-            "If a file keeps changing, keep its previous version or leave it out, name it, and exit "
-                + "with code 3."))
+            "If an entry keeps changing or cannot be read, keep its previous version or leave it "
+                + "out, name it, and exit with code 3."))
     var keepGoing = false
 
     /// The service receives every archive as a plain tar.
@@ -188,13 +188,19 @@ struct SourceFlags: ParsableArguments {
         if unnamedCount > 0 {
             Console.notify("skipped \(unnamedCount) more sockets, FIFOs or devices")
         }
-        let changing = omissions.flatMap(\.changingFiles)
-        for (path, isKept) in changing {
-            Console.notify(
-                "\(isKept ? "kept the previous version of" : "skipped") \(path): it changed during "
-                    + "every attempt to read it")
+        for path in omissions.flatMap(\.vanishedPaths) {
+            Console.shared.warn("\(path) was removed or renamed while the source was read")
         }
-        return !special.isEmpty || !changing.isEmpty
+        let late = omissions.flatMap(\.latePaths)
+        for path in late {
+            Console.notify("skipped \(path): it appeared after its directory had been read")
+        }
+        let failures = omissions.flatMap(\.failures)
+        for failure in failures {
+            let action = failure.isKept ? "kept the previous version of" : "skipped"
+            Console.notify("\(action) \(failure.path): \(failure.reason)")
+        }
+        return !special.isEmpty || !late.isEmpty || !failures.isEmpty
     }
 
     private var followsArguments: Bool {

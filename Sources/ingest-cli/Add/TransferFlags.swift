@@ -22,8 +22,20 @@ struct TransferFlags: ParsableArguments {
     @Option(help: "Maximum upload rate in bytes per second, e.g. 500KiB or 20MB.")
     var limitUpload: String?
 
+    @Option(
+        help: ArgumentHelp(
+            "Number of connections that send a large source, 1 to 64. With 1, large files are also "
+                + "read sequentially. Default: up to 8.", valueName: "count"))
+    var streams: Int?
+
     @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
     var progress: Bool?
+
+    func validate() throws {
+        if let streams, !(1...64).contains(streams) {
+            throw ValidationError("--streams must be between 1 and 64")
+        }
+    }
 
     func makeContext(_ client: ServiceClient, _ bar: ProgressBar) throws -> UploadContext {
         var context = try UploadContext(
@@ -31,6 +43,7 @@ struct TransferFlags: ParsableArguments {
             bytesPerSecond: limitUpload.map { try FlagValue.rate($0, flag: "--limit-upload") },
             notify: Console.notify)
         context.isResumable = resume == .auto
+        context.streamCount = streams
         context.progress = bar
         return context
     }

@@ -81,11 +81,12 @@ struct PutCommand: AsyncParsableCommand {
                 "the destination is not valid UTF-8; end it with / to keep the source's name")
         }
         let rules = try sourceFlags.loadRules()
-        let inputs = try sourceFlags.makeInputs(sources, ignoring: rules, areJoined: true)
+        var inputs = try sourceFlags.makeInputs(sources, ignoring: rules, areJoined: true)
         guard inputs.count == 1 else {
             throw CommandOutcome(
                 .local, "the CAR files have different roots; put one root at a time")
         }
+        inputs[0].readsLargeFilesSerially = transferFlags.streams == 1
         try await service.withDatasetClient { client in
             let put = try await DatasetPut(
                 inputs[0], to: destination, draft: draft, options: try options(),

@@ -1,0 +1,67 @@
+import Glibc
+import ImportPipeline
+import PosixIO
+
+/// A file of a walk, with its status from before any of its content was read.
+struct OpenedFile: Sendable {
+    let file: FileDescriptor
+    private(set) var status: FileStatus
+    private(set) var stamp: FileStamp?
+    /// The whole content of a small file that was read in advance.
+    private(set) var bytes: [UInt8]?
+    /// Held while the file waits for the walk.
+    var permit: DescriptorPermit?
+
+    init(_ name: [UInt8], in directory: Directory, follows: Bool, latency: CallLatency) throws {
+        do {
+            file = try latency.measure { try directory.openFile(name, followingLinks: follows) }
+        } catch let error as IOError where error.code == ELOOP && !follows {
+            // A symlink has taken its place.
+            throw FileChanged(path: error.path)
+        }
+        status = try file.loadStatus()
+        stamp = FileStamp(status)
+        // It may have been replaced since its kind was looked at.
+        guard status.kind == .file else { throw FileChanged(path: file.path) }
+        if status.byteCount == 0 { try checkIsEmpty() }
+    }
+
+    /// Reads a small file. If it changes meanwhile, it is read again when the walk reaches it.
+    mutating func readIfSmall() throws {
+        guard status.byteCount <= ImportPipeline.maximumRunByteCount else { return }
+        do {
+            bytes = try status.read(0..<status.byteCount, of: file)
+        } catch is FileChanged {
+            bytes = nil
+        }
+    }
+
+    /// A file can wait for hours behind a large one. A change in that time is no conflict.
+    mutating func refreshUnlessRead() throws {
+        guard bytes == nil else { return }
+        status = try file.loadStatus()
+        stamp = FileStamp(status)
+    }
+
+    private func checkIsEmpty() throws {
+        let count = try withUnsafeTemporaryAllocation(byteCount: 1, alignment: 1) { byte in
+            try file.readSome(into: byte, at: 0)
+        }
+        guard count > 0 else { return }
+        try status.checkUnchanged(file)
+        throw FileOfUnknownSize(path: file.path)
+    }
+}
+
+extension FileStatus {
+    /// - Throws: `FileChanged` unless the bytes are those of the file that this status describes.
+    func read(_ range: Range<Int>, of file: FileDescriptor) throws -> [UInt8] {
+        let bytes = try [UInt8](unsafeUninitializedCapacity: range.count) { buffer, count in
+            let room = UnsafeMutableRawBufferPointer(start: buffer.baseAddress, count: range.count)
+            count = try file.fill(room, at: range.lowerBound)
+        }
+        try checkUnchanged(file)
+        guard bytes.count == range.count else { throw FileChanged(path: file.path) }
+        return bytes
+    }
+}

@@ -1,0 +1,84 @@
+import FileImport
+import Synchronization
+
+/// Consecutive CAR sections that one stream sends, and keeps in memory until they are acknowledged.
+struct StreamUnit: Sendable {
+    /// The most that a stream sends in one request, except for the rest of the last block.
+    static let fullByteCount = 16 << 20
+    /// Smaller runs of bytes are copied together, so that few writes reach the socket.
+    private static let pieceByteCount = 128 << 10
+
+    private(set) var pieces: [TransferBuffer] = []
+    private(set) var byteCount = 0
+    private var leafByteCount = 0
+    private var meter: ProgressMeter?
+
+    mutating func append(_ leaf: PlannedBlock, meter: ProgressMeter?) {
+        leaf.section.head.withUnsafeBytes { append(copying: $0) }
+        if let content = leaf.content, content.byteCount >= Self.pieceByteCount {
+            pieces.append(content)
+        } else {
+            leaf.content?.withBytes { append(copying: $0) }
+        }
+        leaf.section.tail.withUnsafeBytes { append(copying: $0) }
+        byteCount += leaf.section.byteCount
+        leafByteCount += leaf.byteCount
+        self.meter = meter
+    }
+
+    /// Counts its leaves on the meter as their bytes leave, and only once.
+    func makeProgress() -> UnitProgress { UnitProgress(limit: leafByteCount, meter: meter) }
+
+    private mutating func append(copying bytes: UnsafeRawBufferPointer) {
+        guard !bytes.isEmpty else { return }
+        if pieces.last?.byteCount ?? .max >= Self.pieceByteCount {
+            pieces.append(TransferBuffer(capacity: bytes.count))
+        }
+        pieces[pieces.count - 1].storage.writeBytes(bytes)
+    }
+}
+
+final class UnitProgress: Sendable {
+    private let limit: Int
+    private let meter: ProgressMeter?
+    private let countedByteCount = Atomic(0)
+
+    init(limit: Int, meter: ProgressMeter?) {
+        self.limit = limit
+        self.meter = meter
+    }
+
+    func advance(to position: Int) {
+        let (old, new) = countedByteCount.max(min(position, limit), ordering: .relaxed)
+        meter?.add(new - old)
+    }
+}
+
+/// A range of a unit as the body of one request.
+///
+/// `@unchecked Sendable`: the transport asks for one piece at a time.
+final class UnitBody: RequestBodySource, @unchecked Sendable {
+    private var pieces: ArraySlice<TransferBuffer>
+    private let range: Range<Int>
+    private let progress: UnitProgress
+    private var position = 0
+
+    init(_ pieces: [TransferBuffer], in range: Range<Int>, progress: UnitProgress) {
+        self.pieces = pieces[...]
+        self.range = range
+        self.progress = progress
+    }
+
+    func next() -> TransferBuffer? {
+        progress.advance(to: min(position, range.upperBound))
+        while position < range.upperBound, var piece = pieces.popFirst() {
+            let start = position
+            position += piece.byteCount
+            guard position > range.lowerBound else { continue }
+            piece = piece.removeFirst(atMost: range.upperBound - start)
+            piece.dropFirst(max(0, range.lowerBound - start))
+            return piece
+        }
+        return nil
+    }
+}
