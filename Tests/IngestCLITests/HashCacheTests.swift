@@ -48,6 +48,20 @@ struct HashCacheTests {
         #expect(try reader.root == cid("root"))
     }
 
+    @Test func onlyTheSameDatasetBorrowsTheCacheOfAnotherPath() throws {
+        func cache(_ path: String, dataset: String) throws -> HashCache {
+            let tree = FileTree(path)
+            return try HashCache(
+                tree.makeInput(), tree.options(), home: place.path, dataset: dataset)
+        }
+        let root = try cid("root")
+        HashCacheWriter(try cache("/monday", dataset: "a")).commit(root: root) {
+            Issue.record("\($0)")
+        }
+        #expect(HashCacheReader(try cache("/tuesday", dataset: "a")).root == root)
+        #expect(HashCacheReader(try cache("/tuesday", dataset: "b")).root == nil)
+    }
+
     @Test func noFlippedByteYieldsAWrongRecord() throws {
         try save(["a"])
         let file = try FileDescriptor(cache.path, for: .update)

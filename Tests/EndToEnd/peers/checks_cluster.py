@@ -179,8 +179,8 @@ def a_plan_names_the_shards_and_the_peers_an_upload_then_has(bench):
         (tree / name).write_bytes(content)
     with Cluster(bench, zones=['a', 'b', 'b'], capacities=capacities) as cluster:
         client = Client(bench, cluster.peers[1].api)
-        # Eight blocks with their frames.
-        words = ['--shard-size', 8 * MIB + (64 << 10), '--rmin', 2, '--rmax', 2, tree]
+        # Eight blocks with their frames. The plan is exact only for an upload without streams.
+        words = ['--shard-size', 8 * MIB + (64 << 10), '--rmin', 2, '--rmax', 2, '--resume', 'never', tree]
         plan = json.loads(client.run('add', '--dry-run', '--enc', 'json', *words)[0])
         cluster.expect_empty()
         sizes = json.dumps({'file_bytes': [shard['file_bytes'] for shard in plan['shards']]}).encode()

@@ -22,13 +22,14 @@ from trees import synchronize
 from uploads.checks_resume import Resumable
 from uploads.relays import SEALED_BYTES, Relays
 
-SIZE = 32 * MIB
+# Too small for streams, so that the upload has one coordinator.
+SIZE = 30 * MIB
 # Requests, TLS records and inner nodes.
 OVERHEAD_BYTES = MIB
 
 
 def tree(label):
-    return {f'd{number % 3}/f{number}': random_bytes(f'{label} {number}', SIZE // 32) for number in range(32)}
+    return {f'd{number % 3}/f{number}': random_bytes(f'{label} {number}', MIB) for number in range(SIZE // MIB)}
 
 
 class Handover:

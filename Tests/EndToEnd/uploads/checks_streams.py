@@ -1,0 +1,231 @@
+"""`add` and `put` send large sources in several streams, and keep what those have stored."""
+
+import os
+import random
+import shutil
+import signal
+
+from catalog import mark
+from cli.checks_client import expect_same_tree
+from cli.checks_client_versions import add, write_tree
+from cli.checks_resume_client import CountingProxy
+from client import INTERRUPTED, LOCAL, PARTIAL, REFUSED, Client
+from cluster import MIB, Cluster
+from cluster_version import expect_newest_version
+from daemon import eventually, expect
+from disks.secure_servers import SecureServers
+from edit_model.faults import start_all
+from forms import random_bytes
+from uploads.relays import Relays
+
+# Enough for two streams.
+FILE_COUNT = 34
+
+
+def files(label, count=FILE_COUNT):
+    return {f'd{number % 3}/f{number:03}': random_bytes(f'{label} {number}', MIB + 7) for number in range(count)}
+
+
+def open_group(api, stream_count):
+    """The only listed upload, once it has so many streams."""
+    uploads = api.get_lines('/uploads')
+    expect(len(uploads) <= 1, 'one add is listed as %s', uploads)
+    return uploads[0] if uploads and len(uploads[0].get('streams', [])) >= stream_count else None
+
+
+@mark('ci')
+def streams_spread_over_the_addresses_and_give_one_root(bench):
+    tree = write_tree(bench.directory / 'tree', files('spread', 50))
+    with Cluster(bench) as cluster:
+        api = cluster.peers[0].api
+        expect_newest_version(cluster.peers[0])
+        client = Client(bench, api)
+        client.address = ','.join(peer.api.url for peer in cluster.peers)
+        command = client.start('add', '-Q', '--name', 'set', '--limit-upload', '16MiB', tree)
+        group = eventually(lambda: open_group(api, 3), 'there are no three streams')
+        coordinators = {api.get_json(f'/uploads/{stream}')['coordinator'] for stream in group['streams']}
+        expect(len(coordinators) == 3, 'the streams use only %s', coordinators)
+        root = command.end()[0].strip()
+        expect(root == client.add('--only-hash', tree), 'the root differs')
+        client.run('verify', 'set')
+        expect(not api.get_lines('/uploads'), 'an upload stays open')
+        cluster.expect_agreement()
+
+
+@mark('ci')
+def streams_continue_when_one_of_their_servers_is_lost(bench):
+    count = 52
+    tree = write_tree(bench.directory / 'tree', files('lost', count))
+    with SecureServers(bench) as cluster, Relays(cluster) as relays:
+        relays.pause_at(30 * MIB)
+        command = relays.client(cluster.peers).start(
+            'add', '--name', 'set', '--shard-size', '2MiB', '--limit-upload', '16MiB', tree)
+        server, status = relays.await_sealed(command, 12 * MIB)
+        server.kill()
+        before = relays.sent
+        relays.pause_at(None)
+        output, error = command.end()
+        expect('continuing upload' in error, 'no stream was lost: %s', error)
+        expect(len(set(lines := output.splitlines())) == len(lines), 'entries were reported twice: %s', output)
+        resent = relays.sent - before - (count * MIB - status['sealed_bytes'])
+        expect(resent < 2 * MIB, '%d sealed bytes were sent again', resent)
+        start_all(cluster)
+        expect(cluster.client().add('--only-hash', tree) in lines[-1], 'the root differs: %s', lines[-1])
+        cluster.client().run('verify', 'set')
+        expect(not cluster.peers[0].api.get_lines('/uploads'), 'an upload stays open')
+
+
+@mark('ci')
+def streams_store_versions_and_puts_with_compression(bench):
+    tree = bench.directory / 'tree'
+    write_tree(tree, {'large': b''.join(content[:-300_000] + bytes(300_000) for content in files('one').values())})
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        options = ['--name', 'set', '--profile', 'unixfs-v0-2015']
+        expect('compress' in client.run('add', *options, '--compress', '--streams', 1, tree)[1], 'no sizes are shown')
+        write_tree(tree, files('two'))
+        root, summary = add(client, *options, tree)
+        expect(root == client.add('--only-hash', *options[2:], tree), 'the second root differs')
+        new_bytes = FILE_COUNT * MIB
+        expect(new_bytes < summary['stored_bytes'] < summary['sent_bytes'] < 1.01 * new_bytes, '%s', summary)
+        client.run('put', write_tree(tree / 'more', files('three')), 'set/more')
+        client.run('get', 'set', '-o', bench.directory / 'copy')
+        expect_same_tree(tree, bench.directory / 'copy')
+        daemon.expect_agreement()
+
+
+@mark('ci')
+def a_busy_daemon_gets_fewer_streams_and_a_working_client_keeps_its_lease(bench):
+    settings = {'INGESTD_API_MAX_UPLOADS': '1', 'INGESTD_API_UPLOAD_LEASE': '5s', 'INGESTD_TIMERS_HOUSEKEEPING': '1s'}
+    tree = write_tree(bench.directory / 'tree', files('busy'))
+    with bench.daemon(environment=settings) as daemon:
+        client = Client(bench, daemon.api)
+        # The leader receives no data, and the upload outlasts its lease.
+        root = client.add('--streams', 4, '--limit-upload', '4MiB', tree)
+        expect(root == client.add('--only-hash', tree), 'the root differs')
+
+
+@mark('ci')
+def a_group_of_streams_ends_as_one_upload(bench):
+    tree = write_tree(bench.directory / 'tree', files('ending'))
+    with bench.daemon() as daemon, CountingProxy(daemon) as proxy:
+        client = Client(bench, daemon.api)
+
+        def end_while_paused(action, *options):
+            reached, proceed = proxy.stop_at(proxy.sent + 8 * MIB)
+            command = client.start('add', '--shard-size', '2MiB', *options, tree, address=proxy.address)
+            expect(reached.wait(60), 'nothing is sent')
+            action()
+            proceed.set()
+            command.end(REFUSED)
+            expect(not daemon.api.get_lines('/uploads'), 'an upload stays open')
+            expect(not list(bench.directory.glob('state/*/uploads/*/upload.json')), 'the client remembers it')
+
+        end_while_paused(lambda: client.run('uploads', 'abort', open_group(daemon.api, 1)['id']))
+        eventually(lambda: not daemon.names('shards'), 'its shards stay')
+        other = write_tree(bench.directory / 'other', {'f': b'first'})
+        end_while_paused(lambda: client.add('--name', 'set', other), '--name', 'set', '--if-version', 0)
+
+
+@mark('ci')
+def an_unreadable_directory_keeps_its_previous_content(bench):
+    tree, target = bench.directory / 'tree', write_tree(bench.directory / 'target', {'deep/kept': b'kept'})
+    (write_tree(tree, {'a': b'one'}) / 'linked').symlink_to(target)
+    with bench.daemon() as daemon:
+        client, words = Client(bench, daemon.api), ['add', '--name', 'set', '--dereference-symlinks', tree]
+        client.run(*words)
+        shutil.rmtree(target)
+        (write_tree(tree, {'a': b'two'}) / 'new').symlink_to(target)
+        client.run(*words, status=LOCAL)
+        error = client.run(*words, '--keep-going', status=PARTIAL)[1]
+        expect(f'previous version of {tree}/linked' in error and f'skipped {tree}/new' in error, '%s', error)
+        found = [client.run('cat', f'set/{path}')[0] for path in ('a', 'linked/deep/kept')]
+        expect(found == ['two', 'kept'], 'the version has %s', found)
+
+
+def _change(tree, generator):
+    """Returns the bytes that have to be sent because of it."""
+    path = generator.choice(sorted(path for path in tree.rglob('*') if path.is_file()))
+    kind = generator.choice(['write', 'append', 'rename', 'remove'])
+    if kind == 'write':
+        path.write_bytes(generator.randbytes(MIB))
+    elif kind == 'append':
+        with open(path, 'ab') as file:
+            file.write(b'one more line\n')
+    elif kind == 'rename':
+        path.parent.rename(f'{path.parent}-renamed')
+    else:
+        path.unlink()
+    return MIB
+
+
+def _read_bytes(command):
+    os.waitid(os.P_PID, command.process.pid, os.WEXITED | os.WNOWAIT)
+    with open(f'/proc/{command.process.pid}/io') as file:
+        return int(file.readline().split()[1])
+
+
+@mark('full', reduced=True)
+def an_add_keeps_its_progress_through_changes_and_kills(bench):
+    count, faults = 64, ['interrupt', 'kill', 'daemon']
+    for number in range(1 if bench.is_reduced else 10):
+        generator = random.Random(bench.random.random())
+        tree = write_tree(bench.directory / f'tree{number}', files(f'progress {number}', count))
+        with bench.daemon(directory=bench.directory / f'data{number}') as daemon, CountingProxy(daemon) as proxy:
+            client, allowed = Client(bench, daemon.api), (count + 1) * MIB
+            words = ['add', '-Q', '--name', 'set', '--shard-size', '2MiB', '--retry-for', '60s', tree]
+            generator.shuffle(faults)
+            for fault in faults:
+                reached, proceed = proxy.stop_at(proxy.sent + generator.randrange(4 * MIB, 10 * MIB))
+                command = client.start(*words, '--limit-upload', '20MiB', address=proxy.address)
+                expect(reached.wait(120), 'nothing is sent')
+                allowed += _change(tree, generator) + proxy.will_fail()
+                if fault == 'daemon':
+                    # It has acknowledged nothing of the requests in progress.
+                    allowed += 10 * MIB
+                    daemon.kill()
+                    daemon.start()
+                command.process.send_signal(signal.SIGTERM if fault == 'interrupt' else signal.SIGKILL)
+                proxy.cut()
+                proceed.set()
+                command.end((INTERRUPTED, -signal.SIGKILL))
+                # Each stream can end within a block.
+                allowed += 4 * MIB
+            root = client.run(*words, address=proxy.address)[0].strip()
+            expect(root == client.add('--only-hash', tree), 'the root differs after %s', faults)
+            expect(proxy.sent <= allowed, '%d bytes were sent after %s, not at most %d', proxy.sent, faults, allowed)
+            client.run('verify', 'set')
+            expect(not daemon.api.get_lines('/uploads'), 'an upload stays open')
+
+
+@mark('ci')
+def a_rerun_reads_only_the_files_that_are_not_stored(bench):
+    tree = write_tree(bench.directory / 'tree', files('reading', 48))
+    with bench.daemon() as daemon, CountingProxy(daemon) as proxy:
+        client, words = Client(bench, daemon.api), ['add', '-Q', '--streams', 1, tree]
+        reached, proceed = proxy.stop_at(36 * MIB)
+        command = client.start(*words, address=proxy.address)
+        expect(reached.wait(60), 'nothing is sent')
+        command.process.kill()
+        command.process.communicate()
+        proxy.cut()
+        proceed.set()
+        write_tree(tree, {'d0/f000': b'changed'})
+        before = proxy.sent
+        command = client.start(*words, address=proxy.address)
+        read = _read_bytes(command)
+        expect(command.end()[0].strip() == client.add('--only-hash', tree), 'the root differs')
+        # 32 MiB were acknowledged. The count of reads includes the libraries.
+        expect(proxy.sent - before < 18 * MIB and read < 24 * MIB, 'sent %d, read %d', proxy.sent - before, read)
+
+
+CHECKS = [
+    streams_spread_over_the_addresses_and_give_one_root,
+    streams_continue_when_one_of_their_servers_is_lost,
+    streams_store_versions_and_puts_with_compression,
+    a_busy_daemon_gets_fewer_streams_and_a_working_client_keeps_its_lease,
+    a_group_of_streams_ends_as_one_upload,
+    an_unreadable_directory_keeps_its_previous_content,
+    an_add_keeps_its_progress_through_changes_and_kills,
+    a_rerun_reads_only_the_files_that_are_not_stored,
+]

@@ -1,0 +1,90 @@
+import Foundation
+import Importer
+import Multiformats
+import Testing
+
+@testable import FileImport
+
+struct ChangingWalkTests {
+    private let place: TemporaryDirectory
+
+    init() throws { place = try TemporaryDirectory() }
+
+    private func makeWalk(overlaps: Bool, keepsGoing: Bool = false) throws -> TreeWalk {
+        var input = try FileTree(place.path).makeInput()
+        input.alwaysOverlapsCalls = overlaps
+        input.followsSymlinks = true
+        if keepsGoing { input.live = LiveFiles(keepsGoing: true) }
+        return input.walks()[0]
+    }
+
+    /// The remaining paths below the top, with `!` for an error.
+    private func rest(of walk: TreeWalk) -> [String] {
+        var paths: [String] = []
+        while true {
+            do {
+                guard let entry = try walk.next() else { return paths }
+                let names = entry.path.components.dropFirst().joined(separator: [UInt8(ascii: "/")])
+                paths.append(String(decoding: Array(names), as: UTF8.self))
+            } catch {
+                paths.append(error is UnreadableEntry ? "?" : "!")
+            }
+        }
+    }
+
+    private func link(_ name: String, to target: String) throws {
+        try FileManager.default.createSymbolicLink(
+            atPath: "\(place.path)/\(name)", withDestinationPath: target)
+    }
+
+    @Test func overlappedCallsKeepTheOrderOfEntriesAndErrors() throws {
+        for number in 100..<250 { try place.write("d\(number % 7)/e\(number % 3)/\(number)", "x") }
+        try link("d3/broken", to: "gone")
+        let serial = rest(of: try makeWalk(overlaps: false))
+        #expect(serial.count == 1 + 7 + 21 + 150 + 1 && serial.contains("!"))
+        #expect(rest(of: try makeWalk(overlaps: true)) == serial)
+    }
+
+    @Test(arguments: [false, true])
+    func aRenamedDirectoryIsWalkedUnderItsNewName(overlaps: Bool) throws {
+        // More entries than the walk looks ahead.
+        for number in 100..<200 { try place.write("m\(number)", "x") }
+        try place.write("running/result", "x")
+        let walk = try makeWalk(overlaps: overlaps)
+        for _ in 0..<3 { _ = try walk.next() }
+        try FileManager.default.moveItem(
+            atPath: place.path + "/running", toPath: place.path + "/finished")
+        #expect(rest(of: walk).suffix(2) == ["finished", "finished/result"])
+        #expect(walk.omissions.vanishedPaths == [place.path + "/running"])
+    }
+
+    @Test func aBrokenLinkIsUnreadableWhenTheWalkKeepsGoing() throws {
+        try place.write("z", "x")
+        try link("broken", to: "gone")
+        #expect(rest(of: try makeWalk(overlaps: false, keepsGoing: true)) == ["", "?", "z"])
+    }
+
+    @Test func aKnownFileIsNotOpened() throws {
+        try place.write("f", "x")
+        let walk = try makeWalk(overlaps: true)
+        walk.recall = { _, _ in
+            var cached = CachedFile()
+            let cid = try BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, Array("x".utf8))
+            cached.root = HashedFile(cid: cid, cumulativeByteCount: 1, fileByteCount: 1)
+            return cached
+        }
+        _ = try walk.next()
+        guard case .unopenedFile? = try walk.next()?.content else {
+            Issue.record("the file was opened")
+            return
+        }
+    }
+
+    @Test func scratchFilesNeedTheirDirectoryOnlyOnceTheyAreLarge() throws {
+        let file = try ClientScratch(directory: place.path + "/missing").makeFile()
+        let bytes = [UInt8](repeating: 1, count: 200 << 10)
+        _ = try bytes.withUnsafeBytes(file.append)
+        let error = #expect(throws: (any Error).self) { try bytes.withUnsafeBytes(file.append) }
+        #expect(String(describing: error).contains("TMPDIR"))
+    }
+}

@@ -1,0 +1,241 @@
+import Foundation
+import Importer
+import Multiformats
+import PosixIO
+import SeededRandom
+import Testing
+
+@testable import FileImport
+@testable import IngestClient
+
+/// Adds random trees that change, to a model of the service that interrupts the client.
+///
+/// `PROGRESS_SEEDS=500` runs more seeds, and `PROGRESS_SEED=N` only one.
+struct KeptProgressTests {
+    private static let seeds =
+        environment("PROGRESS_SEED").flatMap { UInt64($0) }.map { [$0] }
+        ?? Array(0..<(environment("PROGRESS_SEEDS").flatMap { UInt64($0) } ?? 8))
+
+    @Test(arguments: seeds) func storedLeavesAreNotSentOrReadAgain(seed: UInt64) async throws {
+        let scene = try Scene(seed: seed)
+        for _ in 0..<Int.random(in: 1...4, using: &scene.random) {
+            try await scene.attempt(interruptsAfter: Int.random(in: 1...60, using: &scene.random))
+            try scene.changeSomething()
+        }
+        // This attempt sees changes, so its tree mixes several moments.
+        if let plan = try await scene.attempt(interruptsAfter: .max) {
+            try await scene.checkFiles(of: plan)
+        }
+
+        scene.isChanging = false
+        let plan = try #require(try await scene.attempt(interruptsAfter: .max))
+        let expected = MemoryBlocks()
+        #expect(try await plan.root.cid == expected.add(scene.tree))
+        let stored = try await scene.blocks(after: plan)
+        #expect(expected.blocks.allSatisfy { stored[$0.key] == $0.value })
+    }
+}
+
+/// A source, and the streams of a service that seals every few leaves.
+private final class Scene: LeafStreams {
+    private struct Interrupted: Error {}
+
+    private static let shardBlockCount = 5
+    private static let options = [
+        "chunker=size-100&max-file-links=3", "chunker=size-100&raw-leaves=false",
+        "chunker=size-100&layout=trickle", "chunker=size-100&max-directory-links=3",
+    ]
+
+    var random: SeededGenerator
+    var isChanging = true
+    let tree: FileTree
+    private let place: TemporaryDirectory
+    private let home: TemporaryDirectory
+    private let workshop: ImportWorkshop
+    /// The present files, and every content that a path has had.
+    private var files: [String: [UInt8]] = [:]
+    private var history: [String: [[UInt8]]] = [:]
+    private var changedInAttempt: Set<String> = []
+    /// The files that the last attempts have completed, and that have not changed since.
+    private var hashed: Set<String> = []
+    private var sealed: [CID: [UInt8]] = [:]
+    private var unsealed: [CID: [UInt8]] = [:]
+    private var leavesUntilInterruption = 0
+    private var nameCount = 0
+
+    let worthwhileByteCount = 0
+    let sentByteCount: UInt64 = 0
+
+    init(seed: UInt64) throws {
+        random = SeededGenerator(seed: seed)
+        place = try TemporaryDirectory()
+        home = try TemporaryDirectory()
+        workshop = try ImportWorkshop()
+        tree = try FileTree(place, Self.options[Int(seed) % Self.options.count])
+        for _ in 0..<20 { try write(newPath()) }
+        // The journal begins to save after a few megabytes.
+        let cache = try HashCache(tree.makeInput(), tree.options(), home: home.path)
+        try FileSystem.makeDirectory(cache.directory)
+        try FileSystem.saveFile(cache.journalPath, [])
+    }
+
+    // MARK: The client
+
+    /// - Returns: `nil` if the attempt was interrupted, or a file changed while it was read.
+    @discardableResult
+    func attempt(interruptsAfter leafCount: Int) async throws -> VersionPlan? {
+        try await waitUntilFilesAreOld()
+        leavesUntilInterruption = leafCount
+        changedInAttempt = []
+        let unread = try await storedFiles()
+        var input = try tree.makeInput()
+        input.alwaysOverlapsCalls = Bool.random(using: &random)
+        let writer = HashCacheWriter(try HashCache(input, tree.options(), home: home.path))
+        defer { writer.close { Issue.record("\($0)") } }
+        let done = Monitor<[String]>([])
+        let log = EntryLog(cache: writer) { entry in
+            guard entry.kind == .file else { return }
+            let names = entry.path.drop { $0 != UInt8(ascii: "/") }.dropFirst()
+            done.withLock { $0.append(String(decoding: names, as: UTF8.self)) }
+        }
+        let planner = try VersionPlanner(
+            tree.options(), base: .none(scratch: workshop.scratch), log: log, workshop: workshop,
+            streams: self)
+        planner.usesJournal = true
+        planner.inherited = .none(scratch: workshop.scratch)
+        for cid in sealed.keys { try planner.inherited?.insert(cid) }
+        let meter = ProgressMeter()
+        defer { hashed.formUnion(Set(done.withLock { $0 }).subtracting(changedInAttempt)) }
+        do {
+            let plan = try await planner.plan(input, meter: meter)
+            if changedInAttempt.isEmpty {
+                let skipped = meter.byteCount - meter.transferredByteCount
+                #expect(skipped >= unread.reduce(0) { $0 + files[$1, default: []].count })
+            }
+            return plan
+        } catch  where error is Interrupted || error is FileChanged {
+            unsealed = [:]
+            return nil
+        }
+    }
+
+    /// The files that an attempt must not read.
+    private func storedFiles() async throws -> [String] {
+        var stored: [String] = []
+        for path in hashed {
+            var file = tree
+            file.path += "/" + path
+            let own = MemoryBlocks()
+            _ = try await own.add(file)
+            let leaves = try own.blocks.filter { cid, bytes in
+                try bytes.withUnsafeBytes { try DAGLinks.links(of: cid, $0).isEmpty }
+            }
+            if leaves.keys.allSatisfy({ sealed[$0] != nil }) { stored.append(path) }
+        }
+        return stored
+    }
+
+    private func waitUntilFilesAreOld() async throws {
+        for path in files.keys {
+            while try FileSystem.loadStatus("\(place.path)/\(path)").flatMap({ FileStamp($0) })
+                == nil
+            {
+                try await Task.sleep(for: .milliseconds(20))
+            }
+        }
+    }
+
+    // MARK: The service
+
+    func open() -> Bool { true }
+
+    func send(_ leaf: PlannedBlock, meter: ProgressMeter?) throws {
+        #expect(sealed[leaf.cid] == nil && unsealed[leaf.cid] == nil, "a leaf was sent again")
+        leavesUntilInterruption -= 1
+        if leavesUntilInterruption == 0 { throw Interrupted() }
+        let section = leaf.selfContainedSection
+        unsealed[leaf.cid] = Array((section.head + section.tail).suffix(leaf.byteCount))
+        if unsealed.count == Self.shardBlockCount { finish() }
+        if isChanging, Int.random(in: 0..<25, using: &random) == 0 { try changeSomething() }
+    }
+
+    func finish() { sealed.merge(exchange(&unsealed, with: [:])) { first, _ in first } }
+
+    func blocks(after plan: VersionPlan) async throws -> [CID: [UInt8]] {
+        let body = try RecipeBody(tree.makeInput(), plan, form: nil)
+        var (reader, all) = (CARReader(), sealed)
+        while let piece = try await body.next() {
+            for case .section(let section) in try piece.withBytes({ try reader.feed($0) }) {
+                all[section.cid] = section.block
+            }
+        }
+        return all
+    }
+
+    /// Each stored file is as it was at some moment, and each file that was left out has changed.
+    func checkFiles(of plan: VersionPlan) async throws {
+        let all = try await blocks(after: plan)
+        func item(_ cid: CID) throws -> UnixFSItem { try UnixFSItem(cid, #require(all[cid])) }
+        func content(_ item: UnixFSItem, _ load: (CID) throws -> UnixFSItem) throws -> [UInt8] {
+            try Array(item.block[item.node.payload])
+                + item.node.links.flatMap { try content(load($0.cid), load) }
+        }
+        var found: Set<String> = []
+        func visit(_ cid: CID, at path: String) throws {
+            let entry = try item(cid)
+            guard !entry.node.isFile else {
+                found.insert(path)
+                #expect(history[path]?.contains(try content(entry, item)) == true, "\(path)")
+                return
+            }
+            for link in entry.node.links {
+                // A link of a sharded directory begins with two digits.
+                let name = link.name.dropFirst(entry.node.type == .directory ? 0 : 2)
+                let parts = [path, String(decoding: name, as: UTF8.self)].filter { !$0.isEmpty }
+                try visit(link.cid, at: parts.joined(separator: "/"))
+            }
+        }
+        try visit(plan.root.cid, at: "")
+        #expect(Set(files.keys).subtracting(found).isSubset(of: changedInAttempt))
+    }
+
+    // MARK: The source
+
+    func changeSomething() throws {
+        guard let path = files.keys.sorted().randomElement(using: &random) else { return }
+        let location = "\(place.path)/\(path)"
+        switch Int.random(in: 0..<4, using: &random) {
+        case 0: try write(newPath())
+        case 1: try write(path)
+        case 2:
+            try FileSystem.removeFile(location)
+            note(nil, at: path)
+        default:
+            let other = path + "-renamed"
+            try FileManager.default.moveItem(atPath: location, toPath: "\(place.path)/\(other)")
+            note(files[path], at: other)
+            note(nil, at: path)
+        }
+    }
+
+    private func newPath() -> String {
+        nameCount += 1
+        return "d\(Int.random(in: 0..<4, using: &random))/f\(nameCount)"
+    }
+
+    /// Some files share their first chunks.
+    private func write(_ path: String) throws {
+        let count = Int.random(in: 0..<50, using: &random)
+        let shared = Bool.random(using: &random) ? String(repeating: "same ", count: 50) : ""
+        let text = shared + (0..<count).map { _ in "\(random.next())" }.joined()
+        try place.write(path, text)
+        note(Array(text.utf8), at: path)
+    }
+
+    private func note(_ content: [UInt8]?, at path: String) {
+        files[path] = content
+        if let content { history[path, default: []].append(content) }
+        changedInAttempt.insert(path)
+        hashed.remove(path)
+    }
+}
