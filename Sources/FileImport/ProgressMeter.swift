@@ -10,7 +10,10 @@ package final class ProgressMeter: Sendable {
     private let total = Atomic<Int>(-1)
     private let shards = Atomic<Int>(0)
 
-    package init() {}
+    /// What is done with the bytes, for a log.
+    package let phase: String
+
+    package init(phase: String = "transferring") { self.phase = phase }
 
     /// Bytes that have passed; goes back when some have to pass again.
     package var byteCount: Int {

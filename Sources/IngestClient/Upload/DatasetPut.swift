@@ -93,7 +93,7 @@ package struct DatasetPut: Sendable {
         if let plan = try await upload.preview(newBlocks: discarded) {
             return (preview(of: plan.root, byteCount: plan.summary.sentByteCount), plan.omissions)
         }
-        let meter = ProgressMeter()
+        let meter = ProgressMeter(phase: "hashing")
         let pipeline = try context.workshop.makePipeline(
             parameters.importOptions(), sink: discarded)
         let job = LocalImport(input: upload.input, pipeline: pipeline, meter: meter)

@@ -273,7 +273,7 @@ extension SourceUpload {
         _ base: BaseBlocks, cache: HashCache?, newBlocks: (any BlockSink)? = nil,
         streams: StreamGroup? = nil, contentByteCount: Int? = nil
     ) async throws -> VersionPlan {
-        let meter = ProgressMeter()
+        let meter = ProgressMeter(phase: streams == nil ? "hashing" : "transferring")
         meter.totalByteCount = contentByteCount
         let measuring = streams != nil && contentByteCount == nil ? measure(for: meter) : nil
         defer { measuring?.cancel() }

@@ -46,12 +46,16 @@ struct SafeToStopRoute: Sendable {
         let roots = Set(stopped.flatMap { state.roots(unreadableWithout: $0, offline: absent) })
         let drafts = Set(stopped.flatMap { state.drafts(unreadableWithout: $0, offline: absent) })
         // Background jobs start again by themselves.
-        let active = state.allOpenUploads.filter {
-            state.isProgressing($0) && !activities.isIdle($0)
+        func isInterrupted(_ upload: UploadRecord) -> Bool {
+            let options = upload.options
+            return state.isProgressing(upload) && !activities.isIdle(upload)
+                && stopped.contains(options.coordinator) && options.purpose != .index
+                && options.purpose != .compaction
+                && !(options.isSpare && offline.contains(options.coordinator))
         }
-        let uploads = active.map(\.options).count {
-            stopped.contains($0.coordinator) && $0.purpose != .index && $0.purpose != .compaction
-                && !($0.isSpare && offline.contains($0.coordinator))
+        let uploads = state.allOpenUploads.count {
+            $0.leader == nil
+                && UploadActivities.receivers(of: $0, in: state).contains(where: isInterrupted)
         }
         let refused = state.uploads(
             refusedWithout: stopped, offline: offline, default: defaultPolicy)

@@ -150,7 +150,8 @@ struct UploadRoutes: Sendable {
                     + "start it again")
         }
         var status = try await addingOffset(to: known, of: record.id)
-        monitor.localUploadActivities.describe(record, in: &status)
+        let receivers = try await driver.read { UploadActivities.receivers(of: record, in: $0) }
+        monitor.localUploadActivities.describe(receivers, in: &status)
         status.dataset = try await driver.read { $0.addedVersion(of: record.id) }
         if case .committed(let root, _) = record.phase {
             status.warning = try await driver.read { $0.spreadWarning(ofRoot: root) }
@@ -164,18 +165,22 @@ struct UploadRoutes: Sendable {
                 !$0.isInternal && $0.successor == nil && $0.leader == nil
                     && token?.maySee($0.options) != false
             }
-            .map { ($0, UploadStatus($0, in: state)) }
+            .map {
+                (
+                    id: $0.id, status: UploadStatus($0, in: state),
+                    receivers: UploadActivities.receivers(of: $0, in: state)
+                )
+            }
         }
         var activities = monitor.localUploadActivities
-        if found.contains(where: {
-            $0.0.options.coordinator != monitor.localID && $0.1.waiting == nil
-        }) {
+        let receivers = found.filter { $0.status.waiting == nil }.flatMap(\.receivers)
+        if receivers.contains(where: { $0.options.coordinator != monitor.localID }) {
             activities = try await monitor.uploadActivities()
         }
         var answers: [UploadStatus] = []
-        for (record, known) in found {
-            var status = try await addingOffset(to: known, of: record.id)
-            activities.describe(record, in: &status)
+        for upload in found {
+            var status = try await addingOffset(to: upload.status, of: upload.id)
+            activities.describe(upload.receivers, in: &status)
             answers.append(status)
         }
         return answers

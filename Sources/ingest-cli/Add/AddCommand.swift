@@ -170,7 +170,7 @@ struct AddCommand: AsyncParsableCommand {
         var isPartial = false
         for input in inputs {
             let log = EntryLog(style.printEntry)
-            let meter = ProgressMeter()
+            let meter = ProgressMeter(phase: "hashing")
             let job = LocalImport(
                 input: input,
                 pipeline: try workshop.makePipeline(try parameters.importOptions(), sink: log),

@@ -71,7 +71,7 @@ struct DryRun {
     private func hash(
         _ input: AddInput, _ sink: PlanSink, _ bar: ProgressBar
     ) async throws -> (ImportedEntry, [WalkOmissions]) {
-        let meter = ProgressMeter()
+        let meter = ProgressMeter(phase: "hashing")
         let pipeline = try context.workshop.makePipeline(parameters.importOptions(), sink: sink)
         let job = LocalImport(input: input, pipeline: pipeline, meter: meter)
         return try await bar.showing(meter, totalByteCount: nil, job.run)

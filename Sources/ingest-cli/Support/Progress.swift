@@ -66,7 +66,7 @@ struct ProgressText {
                 " of \(ByteCountText.text(totalByteCount)) (\(min(99, Int(fraction * 100)))%)"
         }
         if rate >= 1 { parts.append(Self.speed(Int(rate), secondsLeft: secondsLeft)) }
-        return "\(phase): " + parts.joined(separator: ", ")
+        return "\(fraction == 1 ? "finishing" : phase): " + parts.joined(separator: ", ")
     }
 
     static func speed(_ bytesPerSecond: Int, secondsLeft: Int?) -> String {
@@ -197,6 +197,7 @@ final class ProgressBar: ProgressDisplay {
         for transfer in transfers {
             text.passedByteCount += transfer.meter.byteCount
             text.storedByteCount += transfer.meter.storedByteCount
+            text.phase = transfer.meter.phase
             text.shardCount += transfer.meter.shardCount
             // One of unknown length makes the sum unknown.
             text.totalByteCount = text.totalByteCount.flatMap { sum in

@@ -145,7 +145,7 @@ struct VerifyCommand: AsyncParsableCommand {
     private func download(_ root: CID, _ table: ShardTable, _ blocks: Blocks) async throws
         -> VerifyReport
     {
-        let (client, meter) = (blocks.client, ProgressMeter())
+        let (client, meter) = (blocks.client, ProgressMeter(phase: "verifying"))
         let total = table.shards.reduce(0) { $0 + Int(clamping: $1.payloadBytes) }
         return try await ProgressBar(isWanted: progress).showing(meter, totalByteCount: total) {
             do {
