@@ -15,7 +15,7 @@ struct ConfigurationReferenceTests {
         - **Sizes** take a fraction and a case-insensitive unit: `500G`, `2GiB`, `1.5 TB`. `GB` is decimal; `G` and `GiB` are
           binary. The same syntax applies to flags and URL parameters.
         - **Durations** combine `ms`, `s`, `m`, `h`, `d` and `w`: `7d`, `1h30m`. In settings, a plain number means seconds,
-          and gets a warning if that is improbable. For `audit.retention`, it keeps all entries.
+          and gets a warning if that is improbable. An `audit.retention` without a unit deletes no entry.
           Timers range from `50ms` to `1h`.
         - **Files** may be UTF-8 or UTF-16, with or without a byte order mark, and with any line ending.
 
