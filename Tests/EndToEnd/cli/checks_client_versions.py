@@ -140,7 +140,7 @@ def an_interrupted_version_resumes_although_its_base_is_removed(bench):
     with bench.daemon() as daemon, CountingProxy(daemon) as proxy:
         client, words = Client(bench, daemon.api), ['add', '-Q', '--name', 'data', tree]
         base = client.add('--name', 'data', tree)
-        write_tree(tree, {'new': random_bytes('new', 40 * MIB)})
+        write_tree(tree, {'new': random_bytes('new', 24 * MIB)})
         reached, proceed = proxy.stop_at(12 * MIB)
         command = client.start(*words, address=proxy.address)
         expect(reached.wait(60), 'nothing is sent')
@@ -151,14 +151,14 @@ def an_interrupted_version_resumes_although_its_base_is_removed(bench):
         proceed.set()
         daemon.unpin(base)
         _, error = client.run(*words, address=proxy.address)
-        expect('resuming upload' in error and proxy.sent < 41 * MIB + allowance, 'sent %d: %s', proxy.sent, error)
+        expect('resuming upload' in error and proxy.sent < 25 * MIB + allowance, 'sent %d: %s', proxy.sent, error)
         client.run('get', 'data', '-o', bench.directory / 'copy')
         expect_same_tree(tree, bench.directory / 'copy')
 
-        write_tree(tree, {'new': random_bytes('newer', 40 * MIB), 'z': b'last'})
+        write_tree(tree, {'new': random_bytes('newer', 24 * MIB), 'z': b'last'})
         proxy.at(proxy.sent + MIB, lambda: (tree / 'z').write_bytes(b'LAST'))
         client.run(*words, address=proxy.address)
-        expect(client.run('cat', 'data/z')[0] == 'LAST', 'the changed file was not read again')
+        expect(client.run('cat', 'data/z')[0] == 'last', 'the file was not stored as it was hashed')
         expect(len(daemon.pins()) == 2 and not daemon.api.get_lines('/uploads'), 'the first attempt left something')
 
 

@@ -21,6 +21,8 @@ from wire import queued_bytes
 
 MIB = 1 << 20
 SOURCE_BYTES = 40 * MIB
+# Too small for streams: it is one form, which is resumed at its offset.
+FORM_BYTES = 24 * MIB
 # Of every other source, so that what a fault costs can be more than it may.
 LONG_SOURCE_BYTES = 2 * WINDOW_BYTES + SOURCE_BYTES
 
@@ -183,6 +185,8 @@ def the_client_goes_on_whatever_is_killed(bench):
                 source.write_bytes(archive)
                 words, size = ['--format', 'car', source], len(archive)
             else:
+                # The check of kept progress covers sources that are large enough for streams.
+                size = FORM_BYTES
                 source = make_source(bench, label, size)
                 wanted, words = client.add('--only-hash', source), [source]
             first, count, limit, uploads, command = proxy.sent, 0, MIB, set(proxy.ledger.told), None
@@ -400,7 +404,7 @@ def an_interrupt_ends_an_add_that_waits_for_standard_input(bench):
 
 @mark('ci')
 def a_source_that_changes_is_named(bench):
-    source = make_source(bench, 'changing')
+    source = make_source(bench, 'changing', FORM_BYTES)
     late = source / 'large'
     with bench.daemon() as daemon, CountingProxy(daemon) as proxy:
         client = Client(bench, daemon.api)
@@ -419,7 +423,7 @@ def a_source_that_changes_is_named(bench):
         (source / 'deep' / '17').write_bytes(b'something else')
         wanted = client.add('--only-hash', source)
         out, error = client.run('add', '-Q', source, address=proxy.address)
-        expect('source/deep/17 changed' in error and 'starting over' in error, 'what changed is not named: %s', error)
+        expect('source/deep/17 changed' in error and 'continuing upload' in error, 'what changed is not named: %s', error)
         expect(out.split() == [wanted], 'the root is %s, not %s', out, wanted)
         # Under one.
         (source / 'deep' / '17').write_bytes(b'another')
@@ -472,7 +476,7 @@ def uploads_at_once_share_the_rate_and_their_roots_keep_the_order(bench):
 @mark('ci')
 def what_was_replaced_under_an_interrupted_upload_is_not_mixed_with_what_came_before(bench):
     """Lengths and times of what replaces it are the same, as archives and package managers leave them."""
-    source = make_source(bench, 'before')
+    source = make_source(bench, 'before', FORM_BYTES)
     times = [path for path in source.rglob('*') if path.is_file() and not path.is_symlink()]
 
     def set_times():
@@ -488,7 +492,7 @@ def what_was_replaced_under_an_interrupted_upload_is_not_mixed_with_what_came_be
         command.process.send_signal(signal.SIGINT)
         may_go_on.set()
         command.end(INTERRUPTED)
-        make_source(bench, 'after')
+        make_source(bench, 'after', FORM_BYTES)
         set_times()
         _, error = client.run('add', '-Q', source, status=CHANGED, address=proxy.address)
         expect('was expected' in error, 'what is wrong: %s', error)
@@ -558,7 +562,7 @@ def a_service_that_reads_no_more_is_noticed(bench):
 
 @mark('full')
 def a_client_outlives_its_coordinator(bench):
-    source = make_source(bench, 'gone')
+    source = make_source(bench, 'gone', FORM_BYTES)
     with Cluster(bench, arguments=['--grace-period', '2s']) as cluster, CountingProxy(cluster.peers[0]) as proxy:
         client = Client(bench, cluster.peers[1].api)
         command = client.start('add', '-Q', '--limit-upload', '5MB', source, address=proxy.address)

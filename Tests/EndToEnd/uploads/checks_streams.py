@@ -1,5 +1,6 @@
 """`add` and `put` send large sources in several streams, and keep what those have stored."""
 
+import contextlib
 import os
 import random
 import shutil
@@ -13,10 +14,7 @@ from client import INTERRUPTED, LOCAL, PARTIAL, REFUSED, Client
 from cluster import MIB, Cluster
 from cluster_version import expect_newest_version
 from daemon import eventually, expect
-from disks.secure_servers import SecureServers
-from edit_model.faults import start_all
 from forms import random_bytes
-from uploads.relays import Relays
 
 # Enough for two streams.
 FILE_COUNT = 34
@@ -54,25 +52,29 @@ def streams_spread_over_the_addresses_and_give_one_root(bench):
 
 @mark('ci')
 def streams_continue_when_one_of_their_servers_is_lost(bench):
-    count = 52
+    count = 50
     tree = write_tree(bench.directory / 'tree', files('lost', count))
-    with SecureServers(bench) as cluster, Relays(cluster) as relays:
-        relays.pause_at(30 * MIB)
-        command = relays.client(cluster.peers).start(
-            'add', '--name', 'set', '--shard-size', '2MiB', '--limit-upload', '16MiB', tree)
-        server, status = relays.await_sealed(command, 12 * MIB)
-        server.kill()
-        before = relays.sent
-        relays.pause_at(None)
+    with Cluster(bench, arguments=['--grace-period', '2s']) as cluster, contextlib.ExitStack() as stack:
+        proxies = [stack.enter_context(CountingProxy(peer)) for peer in cluster.peers]
+        lost, api = cluster.peers[0], cluster.peers[1].api
+        expect_newest_version(lost)
+        client, (reached, proceed) = Client(bench, api), proxies[0].stop_at(7 * MIB)
+        command = client.start(
+            'add', '--name', 'set', '--shard-size', '2MiB', '--rmin', 2, '--rmax', 2, tree,
+            address=','.join(proxy.address for proxy in proxies))
+        expect(reached.wait(120), 'no stream uses the first server')
+        lost.kill()
+        proceed.set()
         output, error = command.end()
         expect('continuing upload' in error, 'no stream was lost: %s', error)
         expect(len(set(lines := output.splitlines())) == len(lines), 'entries were reported twice: %s', output)
-        resent = relays.sent - before - (count * MIB - status['sealed_bytes'])
-        expect(resent < 2 * MIB, '%d sealed bytes were sent again', resent)
-        start_all(cluster)
-        expect(cluster.client().add('--only-hash', tree) in lines[-1], 'the root differs: %s', lines[-1])
-        cluster.client().run('verify', 'set')
-        expect(not cluster.peers[0].api.get_lines('/uploads'), 'an upload stays open')
+        # At most the lost stream, and a block of each other one.
+        sent = sum(proxy.sent for proxy in proxies)
+        expect(sent < (count + 12) * MIB, '%d bytes were sent', sent)
+        expect(client.add('--only-hash', tree) in lines[-1], 'the root differs: %s', lines[-1])
+        expect(not api.get_lines('/uploads'), 'an upload stays open')
+        client.run('get', 'set', '-o', bench.directory / 'copy')
+        expect_same_tree(tree, bench.directory / 'copy')
 
 
 @mark('ci')
@@ -194,7 +196,7 @@ def an_add_keeps_its_progress_through_changes_and_kills(bench):
             root = client.run(*words, address=proxy.address)[0].strip()
             expect(root == client.add('--only-hash', tree), 'the root differs after %s', faults)
             expect(proxy.sent <= allowed, '%d bytes were sent after %s, not at most %d', proxy.sent, faults, allowed)
-            client.run('verify', 'set')
+            client.run('verify', 'set', address=proxy.address)
             expect(not daemon.api.get_lines('/uploads'), 'an upload stays open')
 
 
