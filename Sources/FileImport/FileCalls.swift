@@ -7,6 +7,8 @@ enum FileCalls {
     static let width = min(32, descriptorLimit)
     /// Most descriptors stay free for connections and scratch files.
     static let descriptorLimit = max(0, min(256, (OpenFileLimit.current - 32) / 4))
+    /// Whether files must be closed before they are hashed. Otherwise the hashing threads read them.
+    static let areDescriptorsScarce = descriptorLimit < 32
     /// Without threads, every call is made when its result is needed.
     static let pool = try? WorkerPool(name: "files", threadCount: 64)
 }

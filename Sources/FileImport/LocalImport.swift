@@ -142,7 +142,7 @@ package struct LocalImport {
         if let bytes = entry.bytes {
             try bytes.withUnsafeBytes(pipeline.append)
             meter.add(bytes.count)
-        } else if input.readsLargeFilesSerially {
+        } else if input.readsLargeFilesSerially || FileCalls.areDescriptorsScarce {
             for range in Self.runs(of: status) {
                 try await append(status.read(range, of: file))
             }

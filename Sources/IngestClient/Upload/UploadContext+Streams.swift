@@ -1,4 +1,5 @@
 import FileImport
+import PosixIO
 import Synchronization
 
 /// What the service has reported about streams, for all uploads of a command.
@@ -31,6 +32,8 @@ extension UploadContext {
         }
         guard let limit, limit > 0 else { return nil }
         let offered = min(limit, Self.usualStreamCount) * client.addressCount
-        return streamCount ?? max(1, min(Self.usualStreamCount, offered / jobCount))
+        // The walk needs most of a low limit on open files.
+        let affordable = (OpenFileLimit.current - 16) / 8
+        return streamCount ?? max(1, min(Self.usualStreamCount, min(offered, affordable) / jobCount))
     }
 }
