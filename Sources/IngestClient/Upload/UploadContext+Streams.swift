@@ -34,6 +34,7 @@ extension UploadContext {
         let offered = min(limit, Self.usualStreamCount) * client.addressCount
         // The walk needs most of a low limit on open files.
         let affordable = (OpenFileLimit.current - 16) / 8
-        return streamCount ?? max(1, min(Self.usualStreamCount, min(offered, affordable) / jobCount))
+        let share = min(offered, affordable) / jobCount
+        return streamCount ?? max(1, min(Self.usualStreamCount, share))
     }
 }
