@@ -12,13 +12,32 @@ package struct IgnoreRules: Sendable {
         var isForDirectories: Bool
     }
 
+    /// A directory that the leading literal names of some rules lead to.
+    private struct Prefix {
+        var children: [[UInt8]: Int] = [:]
+        /// The rules that end here, or continue with a wildcard.
+        var rules: [Int] = []
+        /// Whether a plain or a negated rule continues with one of `children`.
+        var continuesPlain = false
+        var continuesNegated = false
+    }
+
     private var rules: [Rule] = []
+    /// A tree, whose root is the first element. An entry is tested only against the rules on its path.
+    private var prefixes = [Prefix()]
+    /// The rules for one literal name at any depth, which are not in `prefixes`.
+    private var rulesByName: [[UInt8]: [Int]] = [:]
+    private var hasPlainName = false
+    private var hasNegatedName = false
 
     package init(lines: [[UInt8]] = []) {
         for line in lines { add(line: line) }
     }
 
     package var isEmpty: Bool { rules.isEmpty }
+
+    /// Rules are numbered from 0 in the order in which they were added.
+    package var count: Int { rules.count }
 
     /// Adds one rule; comments and blank lines are none.
     package mutating func add(line: [UInt8]) {
@@ -41,9 +60,15 @@ package struct IgnoreRules: Sendable {
         if !isAnchored { components.insert(nil, at: 0) }
         // "a/**" means what is in a, not a itself.
         if components.last == .some(nil) { components.append(Array("*".utf8)) }
-        rules.append(
+        add(Rule(components: components, isNegated: isNegated, isForDirectories: isForDirectories))
+    }
+
+    /// Adds a rule for exactly one path from the top. No character in it is special.
+    package mutating func add(path: [[UInt8]]) {
+        add(
             Rule(
-                components: components, isNegated: isNegated, isForDirectories: isForDirectories))
+                components: path.map(NamePattern.escaped), isNegated: false, isForDirectories: false
+            ))
     }
 
     /// Whether an entry is left out.
@@ -55,15 +80,48 @@ package struct IgnoreRules: Sendable {
 
     /// `false` if the last rule that matches the entry is negated; `nil` if none matches.
     package func verdict(_ path: [[UInt8]], isDirectory: Bool) -> Bool? {
-        for rule in rules.reversed() where isDirectory || !rule.isForDirectories {
-            if Self.matches(rule.components[...], path[...]) { return !rule.isNegated }
+        matchingRules(path, isDirectory: isDirectory).max().map { !rules[$0].isNegated }
+    }
+
+    /// The numbers of all rules that match an entry, in no particular order.
+    package func matchingRules(_ path: [[UInt8]], isDirectory: Bool) -> [Int] {
+        guard !rules.isEmpty, let name = path.last else { return [] }
+        var found = rulesByName[name] ?? []
+        for prefix in prefixes(along: path) {
+            for number in prefix.rules where Self.matches(rules[number].components[...], path[...])
+            {
+                found.append(number)
+            }
         }
-        return nil
+        return isDirectory ? found : found.filter { !rules[$0].isForDirectories }
     }
 
     /// Whether a plain or a negated rule can match any entry below a directory.
     package func mayMatch(below directory: [[UInt8]], isNegated: Bool) -> Bool {
-        rules.contains { rule in
+        let visited = prefixes(along: directory)
+        if visited.count > directory.count, let own = visited.last,
+            isNegated ? own.continuesNegated : own.continuesPlain
+        {
+            return true
+        }
+        return wildcardMayMatch(below: directory, among: visited, isNegated: isNegated)
+    }
+
+    /// The only names in a directory that a plain rule can match or lead through.
+    ///
+    /// - Returns: `nil` if a rule may also match other names.
+    package func literalNames(in directory: [[UInt8]]) -> [[UInt8]]? {
+        let visited = prefixes(along: directory)
+        if wildcardMayMatch(below: directory, among: visited, isNegated: false) { return nil }
+        return visited.count > directory.count ? visited.last.map { Array($0.children.keys) } : []
+    }
+
+    private func wildcardMayMatch(
+        below directory: [[UInt8]], among visited: [Prefix], isNegated: Bool
+    ) -> Bool {
+        if isNegated ? hasNegatedName : hasPlainName { return true }
+        return visited.lazy.flatMap(\.rules).contains { number in
+            let rule = rules[number]
             guard rule.isNegated == isNegated else { return false }
             for (component, name) in zip(rule.components, directory) {
                 guard let pattern = component else { return true }
@@ -71,6 +129,41 @@ package struct IgnoreRules: Sendable {
             }
             return rule.components.count > directory.count
         }
+    }
+
+    /// The root, and then one prefix for each name for as long as there is one.
+    private func prefixes(along path: [[UInt8]]) -> [Prefix] {
+        var visited = [prefixes[0]]
+        for name in path {
+            guard let next = visited.last?.children[name] else { break }
+            visited.append(prefixes[next])
+        }
+        return visited
+    }
+
+    private mutating func add(_ rule: Rule) {
+        defer { rules.append(rule) }
+        let names = rule.components.map { $0.flatMap(NamePattern.literal) }
+        if names.count == 2, rule.components[0] == nil, let name = names[1] {
+            rulesByName[name, default: []].append(rules.count)
+            if rule.isNegated { hasNegatedName = true } else { hasPlainName = true }
+            return
+        }
+        var index = 0
+        for case let name? in names.prefix(while: { $0 != nil }) {
+            if rule.isNegated {
+                prefixes[index].continuesNegated = true
+            } else {
+                prefixes[index].continuesPlain = true
+            }
+            let child = prefixes[index].children[name] ?? prefixes.count
+            if child == prefixes.count {
+                prefixes[index].children[name] = child
+                prefixes.append(Prefix())
+            }
+            index = child
+        }
+        prefixes[index].rules.append(rules.count)
     }
 
     /// Without the carriage return of a foreign line end and blanks that no backslash protects.
@@ -97,6 +190,7 @@ package struct IgnoreRules: Sendable {
             }
             return matches(rest, names.dropFirst())
         }
+        if rest.count == 1, rest.first != .some(nil) { return matches(rest, names.suffix(1)) }
         return (names.startIndex...names.endIndex).contains { matches(rest, names[$0...]) }
     }
 }
@@ -104,6 +198,25 @@ package struct IgnoreRules: Sendable {
 /// Shell patterns for one name: `*`, `?`, `[a-z]`, `[!a-z]`, `[[:digit:]]`, and `\` before what is meant
 /// literally.
 enum NamePattern {
+    private static let backslash = UInt8(ascii: "\\")
+    private static let wildcards = Array("*?[".utf8)
+
+    /// The pattern that matches only `name`.
+    static func escaped(_ name: [UInt8]) -> [UInt8] {
+        name.flatMap { $0 == backslash || wildcards.contains($0) ? [backslash, $0] : [$0] }
+    }
+
+    /// The only name that a pattern matches; `nil` if it has a wildcard.
+    static func literal(_ pattern: [UInt8]) -> [UInt8]? {
+        var rest = pattern[...]
+        var name: [UInt8] = []
+        while let first = rest.first {
+            guard !wildcards.contains(first), let byte = takeLiteral(&rest) else { return nil }
+            name.append(byte)
+        }
+        return name
+    }
+
     static func matches(_ pattern: ArraySlice<UInt8>, _ name: ArraySlice<UInt8>) -> Bool {
         var (pattern, name) = (pattern, name)
         // Where to go on when the present try fails: the last star takes one byte more.
