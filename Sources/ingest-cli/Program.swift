@@ -45,7 +45,7 @@ enum Program {
             } else {
                 try command.run()
             }
-            try Console.shared.flush()
+            try Console.shared.finish()
             return ExitCode.done.rawValue
         } catch let outcome as CommandOutcome {
             return finish(outcome)

@@ -64,6 +64,15 @@ final class Console: Sendable {
         if let failure = state.withLock({ Self.write(&$0) }) { throw OutputClosed(cause: failure) }
     }
 
+    /// Flushes, and reports what a network file system reports only when a file is closed.
+    func finish() throws(OutputClosed) {
+        try flush()
+        let copy = dup(STDOUT_FILENO)
+        guard copy >= 0, close(copy) == 0 || errno == EINTR else {
+            throw OutputClosed(cause: .current("write", "standard output"))
+        }
+    }
+
     static func notify(_ text: String) { shared.printError("ingest-cli: \(text)") }
 
     func warn(_ text: String) { printError("ingest-cli: warning: \(text)") }
