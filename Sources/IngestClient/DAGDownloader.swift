@@ -8,33 +8,23 @@ final class DAGDownloader {
     private let client: ServiceClient
     private let dataset: CID
     private let meter: ProgressMeter
-    private let abandonsCorruptArchive: Bool
     private let workers: WorkerPool
     private let blocks: BlockPrefetch
     private var archive: VerifiedArchive?
 
-    /// - Parameter abandonsCorruptArchive: A corrupt block fails only the call that asks for it.
-    init(
-        _ client: ServiceClient, in dataset: CID, meter: ProgressMeter,
-        abandonsCorruptArchive: Bool = false
-    ) throws {
+    init(_ client: ServiceClient, in dataset: CID, meter: ProgressMeter) throws {
         self.client = client
         self.dataset = dataset
         self.meter = meter
-        self.abandonsCorruptArchive = abandonsCorruptArchive
         workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
         blocks = BlockPrefetch(client, in: dataset)
     }
-
-    var hasArchive: Bool { archive != nil }
 
     func openArchive(_ root: CID, path: [[UInt8]] = [], listsDuplicates: Bool) async throws {
         let stream = try await client.openArchive(
             root, path: path, listsDuplicates: listsDuplicates, in: dataset)
         archive = VerifiedArchive(stream, workers: workers, meter: meter)
     }
-
-    func closeArchive() { archive = nil }
 
     /// After an error, the call can be repeated.
     ///
@@ -62,8 +52,6 @@ final class DAGDownloader {
             }
         } catch ClientError.connectionLost {
             // The service also ends an archive at a corrupt block. A request for it reports why.
-        } catch VerificationError.wrongBytes where abandonsCorruptArchive {
-            // The corrupt block may come later than the wanted one.
         }
         return nil
     }

@@ -63,6 +63,16 @@ extension ServiceClient {
         _ root: CID, path: [[UInt8]], listsDuplicates: Bool, in dataset: CID? = nil,
         scope: ShardScope = .all
     ) async throws -> ContentStream {
+        let request = archiveRequest(
+            root, path: path, listsDuplicates: listsDuplicates, in: dataset, scope.queryItems)
+        return ContentStream(try await execute(request).body, self)
+    }
+
+    /// - Parameter filter: Further parameters, which restrict the blocks or their sources.
+    func archiveRequest(
+        _ root: CID, path: [[UInt8]] = [], listsDuplicates: Bool, in dataset: CID?,
+        _ filter: [QueryItem]
+    ) -> HTTPClientRequest {
         let target = ([APIPath.content(of: root.description)] + path.map(escaped))
             .joined(separator: "/")
         var query = [
@@ -70,8 +80,6 @@ extension ServiceClient {
             QueryItem(name: "car-dups", value: listsDuplicates ? "y" : "n"),
         ]
         if let dataset { query.append(QueryItem(name: "root", value: "\(dataset)")) }
-        query += scope.queryItems
-        let response = try await execute(request(.GET, target, query))
-        return ContentStream(response.body, self)
+        return request(.GET, target, query + filter)
     }
 }

@@ -47,6 +47,12 @@ package final class ServiceClient: Sendable {
     /// Without one, all data has the same owner.
     package var hasToken: Bool { selector.current.configuration.token != nil }
 
+    /// The connections to every address, beginning with the one in use.
+    var endpointsFromCurrent: [ServiceEndpoint] {
+        let current = selector.current
+        return [current] + selector.endpoints.filter { $0 !== current }
+    }
+
     /// Selects a peer, and sends all further requests to it.
     package func stayWithOnePeer() async { await selector.fix() }
 

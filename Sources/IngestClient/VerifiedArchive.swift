@@ -5,8 +5,9 @@ import PosixIO
 /// The blocks of a CAR in the order they arrive, each verified against its CID. Workers verify
 /// while more blocks arrive.
 package struct VerifiedArchive {
-    /// Bytes that have arrived and not been taken.
-    private static let windowByteCount = 8 << 20
+    /// Bytes that have arrived and not been taken. It exceeds one batch, so that the next one arrives
+    /// during its verification.
+    private static let windowByteCount = max(8 << 20, (BatchSHA256.laneCount + 1) << 20)
 
     private struct Batch {
         let sections: [CARReader.Section]
@@ -68,7 +69,7 @@ package struct VerifiedArchive {
             let events = try piece.withBytes { try reader.feed($0) }
             for case .section(let section) in events {
                 collected.append(section)
-                if collected.isFull { submit() }
+                if collected.fillsAllLanes { submit() }
             }
         }
     }
@@ -85,5 +86,13 @@ package struct VerifiedArchive {
         }
         underWay.append(
             Batch(sections: batch.blocks, byteCount: byteCount, verification: verification))
+    }
+}
+
+extension BlockBatch {
+    /// Like `isFull`, but also with large blocks. A client can afford the memory that a daemon cannot.
+    var fillsAllLanes: Bool {
+        isFull
+            && (blocks.count >= BatchSHA256.laneCount || byteCount >= BatchSHA256.laneCount << 20)
     }
 }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import FileImport
 import IngestAPI
 import IngestClient
 import Multiformats
@@ -7,16 +8,22 @@ struct LsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List a directory of a dataset.",
         discussion: """
-            Each line shows an entry's CID, the size of its DAG in bytes, and its name.
+            Each line shows an entry's CID, the size of its DAG in bytes, and its name. With \
+            --recursive, it shows the size of a file's content and its path, sorted by path. \
+            Directories then end with a slash and have size 0.
 
             Examples:
               ingest-cli ls photos
               ingest-cli ls photos/2025
+              ingest-cli ls -r photos
             """)
 
     @Argument(
         help: ArgumentHelp("Dataset name or CID, with an optional path.", valueName: "root[/path]"))
     var content: RawArgument
+
+    @Flag(name: .shortAndLong, help: "List the whole tree, with the files' own sizes.")
+    var recursive = false
 
     @OptionGroup var rootOptions: RootOptions
     @OptionGroup(title: "Service options") var service: ServiceOptions
@@ -24,8 +31,26 @@ struct LsCommand: AsyncParsableCommand {
     func run() async throws {
         try await service.withClient { client in
             let path = try await ContentPath(content, owner: rootOptions.owner, client)
-            try await path.list(client, visit: print)
+            guard recursive else { return try await path.list(client, visit: print) }
+            try await Download(path, client, ProgressMeter(), notify: Console.notify)
+                .listTree(name: path.lastName, print)
         }
+    }
+
+    private func print(_ entry: TreeEntry) throws {
+        struct Document: Encodable {
+            var path, type, cid: String
+            var size: Int
+        }
+        let path = RawPath(names: entry.path)
+        guard service.isJSON else {
+            let end = entry.kind == .directory ? "/" : ""
+            return try Console.shared.printLine(
+                Array("\(entry.cid) \(entry.byteCount) ".utf8) + path.bytes + end.utf8)
+        }
+        let document = Document(
+            path: "\(path)", type: "\(entry.kind)", cid: "\(entry.cid)", size: entry.byteCount)
+        try Console.shared.printLine(JSONBody.encode(document))
     }
 
     private func print(_ name: [UInt8], _ cid: CID, _ byteCount: UInt64) throws {

@@ -1,17 +1,50 @@
 import ImportPipeline
 import Importer
 import IngestAPI
-import Multiformats
 import PosixIO
+import Synchronization
 
 @testable import FileImport
 @testable import IngestClient
+@testable import Multiformats
 @testable import ingest_cli
 
 /// Holds the blocks of imported directories and records which ones are read.
-final class MemoryBlocks: BlockSink, BlockSupply {
+///
+/// Unchecked, because tests change `blocks` only while no download runs.
+final class MemoryBlocks: BlockSink, BlockSupply, @unchecked Sendable {
+    private struct Sections: SectionStream {
+        let store: MemoryBlocks
+        var walk: DAGWalk
+
+        mutating func next() throws -> [CARReader.Section]? {
+            switch try walk.next() {
+            case .section(let cid, let mustSupply):
+                // Like the service, it ends an archive at a block that it cannot read.
+                guard let block = try? store.read(cid) else { return nil }
+                if mustSupply { try block.withUnsafeBytes { try walk.supply($0, for: cid) } }
+                return [CARReader.Section(cid: cid, block: block, offset: 0)]
+            case .needBlock(let cid):
+                try store.blocks[cid]?.withUnsafeBytes { try walk.supply($0, for: cid) }
+                return []
+            case .done: return nil
+            }
+        }
+    }
+
     var blocks: [CID: [UInt8]] = [:]
-    var requests: [CID] = []
+    /// The connection breaks after so many blocks.
+    var readLimit = Int.max
+    private let log = Mutex<(blocks: [CID], requestCount: Int)>(([], 0))
+
+    /// The blocks that were read, singly or in archives.
+    var requests: [CID] {
+        get { log.withLock(\.blocks) }
+        set { log.withLock { $0 = (newValue, 0) } }
+    }
+
+    /// The requests for blocks and archives since `requests` was set.
+    var requestCount: Int { log.withLock(\.requestCount) }
 
     func put(_ cid: CID, _ block: BlockBytes) {
         blocks[cid] = Array([block.prefix, block.payload, block.suffix].joined())
@@ -20,18 +53,39 @@ final class MemoryBlocks: BlockSink, BlockSupply {
     func entryDone(_ entry: ImportedEntry) {}
 
     func block(_ cid: CID) throws -> [UInt8] {
-        requests.append(cid)
+        log.withLock { $0.requestCount += 1 }
+        return try read(cid)
+    }
+
+    func prefix(of cid: CID) -> [UInt8]? {
+        blocks[cid].map { Array($0.prefix(UnixFSNode.typePrefixByteCount)) }
+    }
+
+    func openArchive(_ cid: CID, _ extent: ArchiveExtent, byteCount: Int) throws -> (
+        any SectionStream
+    )? {
+        log.withLock { $0.requestCount += 1 }
+        var scope = DAGWalk.Scope.all
+        if case .range(let bytes) = extent {
+            scope = .entity(try EntityBytes(parsing: "\(bytes.lowerBound):\(bytes.upperBound - 1)"))
+        }
+        let listsDuplicates = if case .subtreeWithDuplicates = extent { true } else { false }
+        let walk = DAGWalk(
+            terminal: cid, scope: scope, listsDuplicates: listsDuplicates,
+            scratch: ImportWorkshop.makeScratch(), seed: 1)
+        return Sections(store: self, walk: walk)
+    }
+
+    private func read(_ cid: CID) throws -> [UInt8] {
+        let count = log.withLock {
+            $0.blocks.append(cid)
+            return $0.blocks.count
+        }
+        guard count <= readLimit else { throw CancellationError() }
         guard let block = cid.identityData ?? blocks[cid] else {
             throw VerificationError.wrongBytes(cid)
         }
         return block
-    }
-
-    func findFiles(among cids: [CID]) -> Set<CID> {
-        Set(cids).filter { cid in
-            let prefix = blocks[cid]?.prefix(UnixFSNode.typePrefixByteCount) ?? []
-            return UnixFSNode.isFileOrSymlink(prefix: Array(prefix))
-        }
     }
 
     func add(_ tree: FileTree) async throws -> CID {

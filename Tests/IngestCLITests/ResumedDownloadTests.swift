@@ -23,8 +23,10 @@ struct ResumedDownloadTests {
 
     private func restore(_ root: CID, onOmitted: ((OmittedPath) -> Void)? = nil) async throws {
         store.requests = []
-        let restorer = TreeRestorer(store, resumes: true, onOmitted: onOmitted)
-        try await restorer.restoreEntries(root, store.block(root), into: Directory(target.path))
+        var restorer = TestDownload(store, resumes: true, onOmitted: onOmitted)
+        // With several streams, a failure cancels entries that come before it.
+        restorer.settings.streamCount = 1
+        try await restorer.restoreEntries(root, into: target.path)
     }
 
     @Test(arguments: [
@@ -36,8 +38,8 @@ struct ResumedDownloadTests {
         let all = store.blocks
         for cid in store.cids(containing: "fourth") { store.blocks[cid] = nil }
         await #expect(throws: VerificationError.self) { try await restore(root) }
-        let partial = try #require(target.names.first { $0.hasSuffix(".partial/d/large") })
-        try target.write(partial, "<first-><second><THIRD->")
+        let partial = try #require(target.names.first { $0.hasSuffix(".partial/d") })
+        try target.write(partial + "/large", "<first-><second><THIRD->")
         store.blocks = all
         try await restore(root)
         #expect(target.names == source.names)
@@ -63,15 +65,15 @@ struct ResumedDownloadTests {
         defer { for name in ["/d", ""] { chmod(source.path + name, 0o755) } }
         let all = store.blocks
         for cid in store.cids(containing: "fourth") { store.blocks[cid] = nil }
-        try await TreeRestorer(store) { _ in }
-            .restore(root, store.block(root), as: Array("out".utf8), in: Directory(target.path))
+        try await TestDownload(store) { _ in }
+            .restore(root, as: target.path + "/out")
         defer { for name in ["/out", "/out/d"] { chmod(target.path + name, 0o755) } }
         #expect(target.text("out/d/large") == nil)
         // A run that was killed leaves a directory open to its owner.
         chmod(target.path + "/out/d", 0o755)
         store.blocks = all
-        try await TreeRestorer(store, resumes: true)
-            .restoreEntries(root, store.block(root), into: Directory(target.path + "/out"))
+        try await TestDownload(store, resumes: true)
+            .restoreEntries(root, into: target.path + "/out")
         #expect(target.text("out/d/large") == source.text("d/large"))
         for name in ["/out", "/out/d"] {
             let status = try #require(try FileSystem.loadStatus(target.path + name))
@@ -99,9 +101,7 @@ struct ResumedDownloadTests {
     @Test func partialFilesBelowALostHAMTBranchAreNotPublished() async throws {
         for number in 0..<40 { try source.write("entry\(number)", "complete") }
         let root = try await store.add(FileTree(source, "max-directory-links=4&max-hamt-fanout=8"))
-        let partial = try PartialOutput(
-            of: "\(root)", as: nil, in: Directory(target.path), isDirectory: true, resumes: true
-        ).name
+        let partial = try PartialName(of: "\(root)", as: nil).resumable
         for number in 0..<40 {
             try target.write(String(decoding: partial, as: UTF8.self) + "/entry\(number)", "comp")
         }

@@ -37,8 +37,8 @@ struct SelectedDownloadTests {
         _ root: CID, _ selection: EntrySelection, meter: ProgressMeter = ProgressMeter()
     ) async throws {
         store.requests = []
-        try await TreeRestorer(store, resumes: true, selection: selection, meter: meter)
-            .restoreEntries(root, store.block(root), into: Directory(target.path))
+        try await TestDownload(store, resumes: true, selection: selection, meter: meter)
+            .restoreEntries(root, into: target.path)
     }
 
     @Test(
@@ -58,7 +58,9 @@ struct SelectedDownloadTests {
         let selection = selection(patterns.include, patterns.exclude)
         try await restore(root, selection, meter: meter)
         meter.totalByteCount = item.cumulativeByteCount
-        await SelectionSurvey(selection: selection, source: store).run(from: item, meter: meter)
+        let streams = try Streams(store, count: 8, keepsGoing: false, meter: ProgressMeter())
+        await SelectionSurvey(TreeTraversal(streams: streams, selection: selection), meter: meter)
+            .run(from: item)
 
         #expect(target.names.joined(separator: " ") == patterns.saved)
         #expect(meter.byteCount == meter.totalByteCount)
@@ -88,6 +90,33 @@ struct SelectedDownloadTests {
         try await restore(root, selection("", "z"))
         #expect(target.names == source.names.filter { !$0.hasPrefix("z") })
         #expect(!store.cids(containing: "<0=>").contains(where: store.requests.contains))
+    }
+
+    @Test(arguments: layouts)
+    func rulesThatMatchNothingAreKnown(layout: String) async throws {
+        let selection = selection("/raw /raw/old/e.csv /test.csv a.csv/ *.tmp", "*.tmp *.bak")
+        try await restore(await store.add(FileTree(source, layout)), selection)
+        #expect(selection.unmatchedIncludes == [2, 3, 4])
+        #expect(selection.unmatchedExcludes == [1])
+    }
+
+    @Test func aListedPathCostsOnlyTheNodesOnItsWay() async throws {
+        for number in 0..<200 { try source.write("flat/scan[\(number)].tif", "\(number)") }
+        let root = try await store.add(FileTree(source, "max-directory-links=8&max-hamt-fanout=8"))
+        var rules = IgnoreRules()
+        rules.add(path: [Array("flat".utf8), Array("scan[17].tif".utf8)])
+        try await restore(root, EntrySelection(included: rules))
+        #expect(target.names == ["flat", "flat/scan[17].tif"])
+        #expect(store.requests.count < 10)
+    }
+
+    @Test func aFewExcludedFilesDoNotCostARequestForEveryOther() async throws {
+        for number in 0..<100 {
+            try source.write("many/\(number).\(number < 5 ? "tmp" : "csv")", "\(number)")
+        }
+        let root = try await store.add(FileTree(source, ""))
+        try await restore(root, selection("/many", "*.tmp"))
+        #expect(target.names.count == 96 && store.requestCount < 10)
     }
 
     @Test func wrongSizesInLinksDoNotOverflowTheMeter() {

@@ -19,6 +19,12 @@ struct TreeRestorerTests {
             return block
         }
 
+        func prefix(of cid: CID) -> [UInt8]? { nil }
+
+        func openArchive(_ cid: CID, _ extent: ArchiveExtent, byteCount: Int) -> (
+            any SectionStream
+        )? { nil }
+
         mutating func add(_ codec: Codec, _ block: [UInt8]) throws -> CID {
             let cid = try block.withUnsafeBytes {
                 try BlockHasher(.sha2_256).cid(version: .v1, codec: codec, $0)
@@ -50,9 +56,8 @@ struct TreeRestorerTests {
     }
 
     private func restore(_ root: CID, _ blocks: Blocks, in place: TemporaryDirectory) async throws {
-        try await TreeRestorer(blocks).restore(
-            root, try await blocks.block(root), as: Array("out".utf8),
-            in: try Directory(place.path))
+        try await TestDownload(blocks).restore(
+            root, as: place.path + "/out")
     }
 
     @Test(arguments: ["../evil", "..", ".", "", "/evil", "a/b", "a\0b"])
@@ -86,8 +91,8 @@ struct TreeRestorerTests {
         let inner = try blocks.directory([("pwned", blocks.file("evil"))])
         let root = try blocks.directory([("x", inner)])
         await #expect(throws: NameTaken.self) {
-            try await TreeRestorer(blocks).restoreEntries(
-                root, try await blocks.block(root), into: try Directory(place.path))
+            try await TestDownload(blocks).restoreEntries(
+                root, into: place.path)
         }
         #expect(outside.names.isEmpty)
     }
@@ -98,8 +103,8 @@ struct TreeRestorerTests {
         try place.write("kept", "old")
         let root = try blocks.directory([("a", blocks.file("1")), ("kept", blocks.file("new"))])
         await #expect(throws: NameTaken.self) {
-            try await TreeRestorer(blocks).restoreEntries(
-                root, try await blocks.block(root), into: try Directory(place.path))
+            try await TestDownload(blocks).restoreEntries(
+                root, into: place.path)
         }
         #expect(place.names == ["kept"])
         #expect(place.text("kept") == "old")
@@ -113,13 +118,13 @@ struct TreeRestorerTests {
         let root = try blocks.directory([("d", blocks.directory([("deeper", inner)]))])
         blocks.blocks[lost] = nil
         await #expect(throws: VerificationError.self) {
-            try await TreeRestorer(blocks).restoreEntries(
-                root, try await blocks.block(root), into: try Directory(place.path))
+            try await TestDownload(blocks).restoreEntries(
+                root, into: place.path)
         }
         #expect(place.names.isEmpty)
         _ = try blocks.file("lost")
-        try await TreeRestorer(blocks).restoreEntries(
-            root, try await blocks.block(root), into: try Directory(place.path))
+        try await TestDownload(blocks).restoreEntries(
+            root, into: place.path)
         #expect(place.names == ["d", "d/deeper", "d/deeper/a", "d/deeper/b"])
     }
 
@@ -133,8 +138,8 @@ struct TreeRestorerTests {
         try Directory(place.path).createDirectory(Array("d".utf8))
         try Directory(place.path + "/d").createDirectory(Array("deeper".utf8))
         try place.write("d/deeper/old", "old")
-        try await TreeRestorer(blocks).restoreEntries(
-            root, try await blocks.block(root), into: try Directory(place.path))
+        try await TestDownload(blocks).restoreEntries(
+            root, into: place.path)
         #expect(place.names == ["a", "d", "d/deeper", "d/deeper/b", "d/deeper/old"])
     }
 
@@ -145,16 +150,16 @@ struct TreeRestorerTests {
         let place = try TemporaryDirectory()
         let second = try isDirectory ? blocks.directory([]) : blocks.file("second")
         let root = try blocks.directory([("x", blocks.file("first")), ("x", second)])
-        let (block, target) = (try await blocks.block(root), try Directory(place.path))
+        let target = place.path
         for _ in 0..<2 {
             await #expect(throws: NameCollision.self) {
-                try await TreeRestorer(blocks, resumes: true)
-                    .restoreEntries(root, block, into: target)
+                try await TestDownload(blocks, resumes: true)
+                    .restoreEntries(root, into: target)
             }
         }
         var omitted: [OmittedPath] = []
-        try await TreeRestorer(blocks, resumes: true) { omitted.append($0) }
-            .restoreEntries(root, block, into: target)
+        try await TestDownload(blocks, resumes: true) { omitted.append($0) }
+            .restoreEntries(root, into: target)
         #expect(omitted.map(\.reason) == [.collision])
         #expect(place.names == ["x"] && place.text("x") == "first")
     }
@@ -171,8 +176,8 @@ struct TreeRestorerTests {
         ])
         blocks.blocks[lost] = nil
         var omitted: [String] = []
-        try await TreeRestorer(blocks) { omitted.append("\($0.reason) \($0.path)") }
-            .restoreEntries(root, await blocks.block(root), into: Directory(place.path))
+        try await TestDownload(blocks) { omitted.append("\($0.reason) \($0.path)") }
+            .restoreEntries(root, into: place.path)
         #expect(
             omitted == [
                 "unsupported ..", "damaged a", "unsupported cbor", "exists kept", "unwritable link",

@@ -29,9 +29,10 @@ package struct ArchiveExport {
     /// - Returns: The file's length in bytes.
     package func save(to destination: Destination, resumes: Bool) async throws -> Int {
         try destination.parent.checkIsFree(destination.name)
-        let output = try PartialOutput(
+        let output = try await PartialOutput.open(
             of: "\(root).car", as: destination.name, in: destination.parent, isDirectory: false,
             resumes: resumes, notify: notify)
+        PartialName.removeAbandoned(in: destination.parent, sparing: output.name, notify: notify)
         var offset = 0
         do {
             if output.isContinued {
@@ -42,6 +43,7 @@ package struct ArchiveExport {
                     offset += bytes.count
                 }
             }
+            try output.sync.complete(output.file)
             try output.publish()
         } catch {
             output.abandon()

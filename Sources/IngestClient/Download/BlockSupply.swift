@@ -1,33 +1,30 @@
 import Multiformats
 
-/// Provides verified blocks to a depth-first walk.
-protocol BlockSupply {
+/// Provides unverified blocks to concurrent tasks.
+protocol BlockSupply: Sendable {
     func block(_ cid: CID) async throws -> [UInt8]
 
-    /// Like `block`, but without read-ahead, because the following blocks may be on disk already.
-    func probe(_ cid: CID) async throws -> [UInt8]
+    /// The first `UnixFSNode.typePrefixByteCount` bytes of a block; `nil` if they cannot be read.
+    func prefix(of cid: CID) async -> [UInt8]?
 
-    /// Announces that all blocks below `cid` are needed next.
-    func expectSubtree(_ cid: CID) async throws
-
-    /// Announces which links of the block that was returned last are needed.
-    func expectOnly(_ links: [CID], below cid: CID)
-
-    /// Announces that the rest of the current entry, which has this cumulative size, is not needed.
-    func abandonSubtree(byteCount: UInt64)
-
-    /// The dag-pb blocks that can be told from directories without downloading them.
-    func findFiles(among cids: [CID]) async -> Set<CID>
+    /// Opens the blocks below `cid`, beginning with its own, in depth-first order.
+    ///
+    /// - Parameter byteCount: The expected length.
+    /// - Returns: `nil` if the blocks must be requested one by one, which reports the cause.
+    func openArchive(_ cid: CID, _ extent: ArchiveExtent, byteCount: Int) async throws
+        -> (any SectionStream)?
 }
 
-extension BlockSupply {
-    func probe(_ cid: CID) async throws -> [UInt8] { try await block(cid) }
+/// Which blocks an archive has.
+enum ArchiveExtent: Sendable {
+    case subtree
+    /// A block that occurs again is sent again, so that a reader need not keep it.
+    case subtreeWithDuplicates
+    /// Those for these bytes of a file.
+    case range(Range<Int>)
+}
 
-    func expectSubtree(_ cid: CID) async throws {}
-
-    func expectOnly(_ links: [CID], below cid: CID) {}
-
-    func abandonSubtree(byteCount: UInt64) {}
-
-    func findFiles(among cids: [CID]) async -> Set<CID> { [] }
+protocol SectionStream {
+    /// The sections that have arrived, which may be none. `nil` at the end, which may be early.
+    mutating func next() async throws -> [CARReader.Section]?
 }

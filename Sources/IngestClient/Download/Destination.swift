@@ -1,8 +1,9 @@
 import FileImport
+import Glibc
 import PosixIO
 
 /// Where a download is saved.
-package struct Destination {
+package struct Destination: Sendable {
     let parent: Directory
     let name: [UInt8]
     package let path: RawPath
@@ -32,5 +33,21 @@ package struct Destination {
         name = Array(last)
         path = target
         existingDirectory = nil
+    }
+
+    /// The absolute path, without symlinks, of the directory that a stored directory becomes.
+    func resolveDirectory() throws -> [UInt8] {
+        guard let resolved = realpath("/proc/self/fd/\(parent.file.number)", nil) else {
+            throw IOError.current("resolve", parent.file.path)
+        }
+        defer { free(resolved) }
+        let names = RawPath(cString: resolved).bytes.split(separator: UInt8(ascii: "/"))
+        return (names + (existingDirectory == nil ? [name[...]] : []))
+            .flatMap { [UInt8(ascii: "/")] + $0 }
+    }
+
+    /// Opens the directory that a stored directory has become.
+    func openDirectory() throws -> Directory {
+        try existingDirectory == nil ? parent.openDirectory(name) : parent
     }
 }

@@ -55,14 +55,37 @@ extension Directory {
         try setPermissions(status.permissions | needed, of: name)
     }
 
-    /// Whether entries can be renamed from this directory into `other`.
-    func isOnSameMount(as other: Directory) -> Bool {
+    /// Opens a directory further down, one name at a time.
+    func openDirectory(path: some Sequence<[UInt8]>) throws -> Directory {
+        try path.reduce(self) { try $0.openDirectory($1) }
+    }
+
+    /// Whether entries that are made here can be renamed into `other`, and get the group that they
+    /// would get there.
+    func canStageEntries(for other: Directory) throws(IOError) -> Bool {
         // Renaming "." always fails, but Linux compares the mounts first.
-        renameat(file.number, ".", other.file.number, ".") != 0 && errno != EXDEV
+        guard renameat(file.number, ".", other.file.number, ".") != 0, errno != EXDEV else {
+            return false
+        }
+        return try loadInheritedGroup() == other.loadInheritedGroup()
+    }
+
+    private func loadInheritedGroup() throws(IOError) -> gid_t? {
+        var status = stat()
+        guard fstat(file.number, &status) == 0 else { throw IOError.current("examine", file.path) }
+        return status.st_mode & S_ISGID == 0 ? nil : status.st_gid
+    }
+
+    /// Sets the stored attributes. An inherited setgid bit stays, as with chmod(1).
+    func apply(_ metadata: EntryMetadata) throws(IOError) {
+        if let mode = metadata.mode {
+            try file.setPermissions(mode & 0o777 | file.loadStatus().permissions & S_ISGID)
+        }
+        try file.apply(EntryMetadata(mtime: metadata.mtime))
     }
 
     /// Moves all entries into `target`. Directories are merged, and nothing is replaced.
-    func moveEntries(into target: Directory) throws {
+    func moveEntries(into target: Directory, _ sync: OutputSync) throws {
         try drain { name in
             guard let status = try loadStatus(name), status.kind == .directory else {
                 return try rename(name, to: name, in: target)
@@ -70,7 +93,7 @@ extension Directory {
             // A directory needs write permission to change its parent.
             try makeWritable(name, status)
             if try target.loadStatus(name)?.kind == .directory {
-                try openDirectory(name).moveEntries(into: target.openDirectory(name))
+                try openDirectory(name).moveEntries(into: target.openDirectory(name), sync)
                 return try removeTree(name)
             }
             try rename(name, to: name, in: target)
@@ -78,6 +101,7 @@ extension Directory {
                 try target.setPermissions(status.permissions, of: name)
             }
         }
+        try sync.add(target.file)
     }
 
     var isEmpty: Bool {
@@ -96,6 +120,26 @@ extension Directory {
     /// Gives an entry another name, which must be free.
     func rename(_ name: [UInt8], to newName: [UInt8], in target: Directory) throws {
         try target.checkIsFree(newName)
+        try rename(name, over: newName, in: target)
+    }
+
+    /// Gives an entry the name of another, which is removed unless it is a directory with entries.
+    ///
+    /// The name is briefly unused if only one of the two is a directory.
+    func replace(_ oldName: [UInt8], with name: [UInt8], isDirectory: Bool) throws {
+        if let old = try loadStatus(oldName), (old.kind == .directory) != isDirectory {
+            try remove(oldName, isDirectory: old.kind == .directory)
+        }
+        try rename(name, over: oldName, in: self)
+    }
+
+    /// Removes a file, a symlink or an empty directory.
+    func remove(_ name: [UInt8], isDirectory: Bool) throws(IOError) {
+        let flags = isDirectory ? AT_REMOVEDIR : 0
+        try check(withName(name) { unlinkat(file.number, $0, flags) }, "remove", name)
+    }
+
+    private func rename(_ name: [UInt8], over newName: [UInt8], in target: Directory) throws {
         let result = withName(name) { old in
             withName(newName) { renameat(file.number, old, target.file.number, $0) }
         }
@@ -113,13 +157,11 @@ extension Directory {
     /// Removes an entry and, if it is a directory, all that is in it.
     func removeTree(_ name: [UInt8]) throws {
         guard let status = try loadStatus(name) else { return }
-        guard status.kind == .directory else {
-            return try check(withName(name) { unlinkat(file.number, $0, 0) }, "remove", name)
-        }
+        guard status.kind == .directory else { return try remove(name, isDirectory: false) }
         try makeWritable(name, status)
         let directory = try openDirectory(name)
         try directory.drain(directory.removeTree)
-        try check(withName(name) { unlinkat(file.number, $0, AT_REMOVEDIR) }, "remove", name)
+        try remove(name, isDirectory: true)
     }
 
     /// Calls `remove`, which must take the entry out of this directory, until none is left.
@@ -191,6 +233,19 @@ extension FileDescriptor {
         guard fchmod(number, permissions) == 0 else {
             throw IOError.current("set the mode of", path)
         }
+    }
+}
+
+extension EntryMetadata {
+    /// Whether an entry has these attributes, as far as its file system can store them.
+    func matches(_ status: FileStatus) -> Bool {
+        if let mode, status.kind != .symbolicLink, mode & 0o777 != status.permissions & 0o777 {
+            return false
+        }
+        guard let mtime else { return true }
+        let resolutions: [UInt32] = [1, 100, 1000, 1_000_000, 1_000_000_000]
+        return mtime.seconds == status.modifiedSeconds
+            && resolutions.contains { mtime.nanoseconds / $0 * $0 == status.modifiedNanoseconds }
     }
 }
 

@@ -4,64 +4,106 @@ import Multiformats
 import PosixIO
 
 /// A file or directory whose first block has arrived.
-package struct Download {
-    package let item: UnixFSItem
-    private let restorer: TreeRestorer
-    private let files: FileRestorer
-    /// Reduces the meter's total to the selected entries. It may run concurrently with `save`.
-    package let survey: @Sendable () async throws -> Void
+package struct Download: Sendable {
+    package struct Settings: Sendable {
+        package static let defaultStreamCount = 8
 
-    /// The files and symlinks that were saved, and the bytes of their content.
-    package var fileCount: Int { restorer.fileCount }
-    package var byteCount: Int { restorer.byteCount }
+        /// Keeps partial output, continues it, and accepts existing files that are equal.
+        package var resumes = false
+        /// Entries that cannot be read or written are omitted, and listed in `omissions`.
+        package var keepsGoing = false
+        package var selection = EntrySelection()
+        package var streamCount = defaultStreamCount
+        /// Where the records of local copies are kept; `nil` for no records.
+        package var recordsHome: String?
 
-    /// Sets the meter's total. See `TreeRestorer.init` for `resumes`, `selection` and `onOmitted`.
-    package init(
-        _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter, resumes: Bool = false,
-        selection: EntrySelection = EntrySelection(),
-        onOmitted: ((OmittedPath) throws -> Void)? = nil, notify: @escaping NoticeHandler
-    ) async throws {
-        let dataset = path.root
-        var path = path
-        // The HTTP client drops a URL path that is not UTF-8, so such a path is resolved here.
-        if path.names.contains(where: { String(validating: $0, as: UTF8.self) == nil }) {
-            (path.root, path.names) = (try await path.terminal(client), [])
-        }
-        // The restorer measures progress, because it also knows what is on disk already.
-        let source = try BlockSource(
-            client, in: dataset, ProgressMeter(), keepsGoing: onOmitted != nil, notify: notify)
-        // Otherwise the restorer opens archives for the subtrees that it needs.
-        if !resumes, onOmitted == nil, selection.rootScope == .complete {
-            try await source.openArchive(path.root, path: path.names)
-        }
-        let cid = try await path.terminal { cid in
-            defer { source.expectOnly([], below: cid) }
-            return try await source.probe(cid)
-        }
-        item = try UnixFSItem(cid, await source.probe(cid))
-        meter.totalByteCount =
-            item.node.isDirectory ? item.cumulativeByteCount : item.node.fileByteCount
-        files = FileRestorer(source: source, meter: meter)
-        restorer = TreeRestorer(
-            source, resumes: resumes, selection: selection, meter: meter, onOmitted: onOmitted,
-            notify: notify)
-        let root = item
-        survey = {
-            guard root.node.isDirectory, selection.rootScope != .complete else { return }
-            let source = try BlockSource(client, in: dataset, ProgressMeter(), notify: notify)
-            await SelectionSurvey(selection: selection, source: source).run(
-                from: root, meter: meter)
+        package init() {}
+
+        /// `$XDG_CACHE_HOME/ingest-cli/copies`, or `nil` without a home directory.
+        package static var defaultRecordsHome: String? {
+            ClientDirectory.cache.map { $0 + "/copies" }
         }
     }
 
-    /// Passes on the verified bytes of a file as they arrive.
+    package let item: UnixFSItem
+    package let omissions: OmissionLog
+    let settings: Settings
+    let streams: Streams
+    let notify: NoticeHandler
+    private let tally = TreeRestorer.Tally()
+    private var service: (client: ServiceClient, dataset: CID)?
+
+    /// The files and symlinks that were saved, and the bytes of their content.
+    package var fileCount: Int { tally.fileCount.load(ordering: .relaxed) }
+    package var byteCount: Int { tally.byteCount.load(ordering: .relaxed) }
+
+    /// Sets the meter's total.
+    package init(
+        _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter,
+        _ settings: Settings = Settings(), notify: @escaping NoticeHandler
+    ) async throws {
+        let persists = settings.resumes || settings.keepsGoing
+        let supply = ServiceBlocks(client, in: path.root, waitsForService: persists, notify: notify)
+        let streams = try Streams(
+            supply, count: settings.streamCount, keepsGoing: settings.keepsGoing, meter: meter)
+        var held: HeldBlocks?
+        // The HTTP client drops a URL path that is not UTF-8, so such a path is resolved here.
+        if !persists, settings.selection.rootScope == .complete,
+            path.names.allSatisfy({ String(validating: $0, as: UTF8.self) != nil })
+        {
+            var archive = streams.reader(try await supply.openPath(path))
+            held = try await archive.read(byteCount: 0)
+        }
+        let cid = try await path.terminal { try await streams.block($0, held) }
+        self.init(
+            try UnixFSItem(cid, await streams.block(cid, held)), streams, settings, notify: notify)
+        service = (client, path.root)
+    }
+
+    init(
+        _ item: UnixFSItem, _ streams: Streams, _ settings: Settings,
+        notify: @escaping NoticeHandler
+    ) {
+        self.item = item
+        self.streams = streams
+        self.settings = settings
+        self.notify = notify
+        omissions = OmissionLog(keepsGoing: settings.keepsGoing)
+        streams.meter.totalByteCount =
+            item.node.isDirectory ? item.cumulativeByteCount : item.node.fileByteCount
+    }
+
+    /// Reduces the meter's total to the selected entries. It may run concurrently with `save`.
+    package func survey() async throws {
+        guard item.node.isDirectory, settings.selection.rootScope != .complete else { return }
+        let traversal = TreeTraversal(
+            streams: try streams.sibling(), selection: settings.selection)
+        await SelectionSurvey(traversal, meter: streams.meter).run(from: item)
+    }
+
+    /// Passes on the verified bytes of a file in order.
     package func stream(_ write: (UnsafeRawBufferPointer) throws -> Void) async throws {
         if item.node.isDirectory {
             throw DownloadError.failed(
                 "\(item.cid) is a directory; list it with ingest-cli ls or save it with "
                     + "ingest-cli get")
         }
-        try await files.stream(item, write)
+        guard item.node.isFile else { throw DAGReadError.notAFile(item.cid, item.node.type) }
+        var source: BlockSource?
+        if let service, !item.node.links.isEmpty {
+            source = try BlockSource(
+                service.client, in: service.dataset, ProgressMeter(), notify: notify)
+            try await source?.expectSubtree(of: item)
+        }
+        func load(_ cid: CID) async throws -> [UInt8] {
+            guard let source else { return try await streams.block(cid, nil) }
+            return try await source.block(cid)
+        }
+        let whole = FileRange(item)
+        try await whole.read(whole.bytes, load: load) { piece in
+            try piece.bytes.withUnsafeBytes(write)
+            streams.meter.add(piece.bytes.count)
+        }
     }
 
     /// The target of the root, if that is a symlink.
@@ -73,12 +115,38 @@ package struct Download {
 
     /// - Returns: The path of the saved file or directory.
     package func save(to destination: Destination) async throws -> RawPath {
-        if let existing = destination.existingDirectory, item.node.isDirectory {
-            try await restorer.restoreEntries(item.cid, item.block, into: destination.parent)
-            return existing
+        let restorer = makeRestorer(makeTraversal(for: destination))
+        if destination.existingDirectory != nil, item.node.isDirectory {
+            try await restorer.restoreEntries(of: item, into: destination.parent)
+        } else {
+            try await restorer.restore(item, as: destination.name, in: destination.parent)
         }
-        try await restorer.restore(
-            item.cid, item.block, as: destination.name, in: destination.parent)
-        return destination.path
+        // Without access to the saved directory, no record could be used either.
+        if let records = restorer.traversal.records, let root = try? destination.openDirectory() {
+            await records.save(
+                stamping: root, streams, isComplete: destination.existingDirectory == nil)
+        }
+        return savedPath(destination)
+    }
+
+    package func savedPath(_ destination: Destination) -> RawPath {
+        item.node.isDirectory ? destination.existingDirectory ?? destination.path : destination.path
+    }
+
+    func makeTraversal(for destination: Destination) -> TreeTraversal {
+        var traversal = TreeTraversal(streams: streams, selection: settings.selection)
+        // Records are a cache, so a directory whose path is unknown has none.
+        if item.node.isDirectory, let home = settings.recordsHome,
+            let path = try? destination.resolveDirectory()
+        {
+            traversal.records = CopyRecords(of: path, home: home, notify: notify)
+        }
+        return traversal
+    }
+
+    func makeRestorer(_ traversal: TreeTraversal) -> TreeRestorer {
+        TreeRestorer(
+            traversal, resumes: settings.resumes, omissions: omissions, tally: tally, notify: notify
+        )
     }
 }

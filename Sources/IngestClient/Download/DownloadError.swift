@@ -15,4 +15,15 @@ package enum DownloadError: Error, CustomStringConvertible {
         case .unresolved(let document), .corrupt(let document): document.message
         }
     }
+
+    /// Runs a request for a block. The service refuses to send one that it finds corrupt.
+    static func namingCorruption(_ request: () async throws -> [UInt8]) async throws -> [UInt8] {
+        do {
+            return try await request()
+        } catch ClientError.refused(let document)
+            where document.type == ErrorCode.internalError.type
+        {
+            throw DownloadError.corrupt(document)
+        }
+    }
 }

@@ -1,5 +1,5 @@
 import FileImport
-import Multiformats
+import Synchronization
 
 /// The entries that `--include` and `--exclude` select. Paths are relative to the download's root.
 package struct EntrySelection: Sendable {
@@ -19,7 +19,7 @@ package struct EntrySelection: Sendable {
         /// Also applies to a symlink.
         let takesFile: Bool
         let directoryScope: Scope
-        var mayBeDirectory: Bool
+        let mayBeDirectory: Bool
 
         var isSkipped: Bool { !takesFile && !(mayBeDirectory && takes(isDirectory: true)) }
 
@@ -31,20 +31,56 @@ package struct EntrySelection: Sendable {
         }
     }
 
+    /// The rules of one option that have matched no entry so far.
+    private final class UnusedRules: Sendable {
+        private let rules: IgnoreRules
+        /// A lock, because entries are visited concurrently.
+        let numbers: Mutex<Set<Int>>
+
+        init(_ rules: IgnoreRules) {
+            self.rules = rules
+            numbers = Mutex(Set(0..<rules.count))
+        }
+
+        func note(_ path: [[UInt8]], isDirectory: Bool) {
+            guard numbers.withLock({ !$0.isEmpty }) else { return }
+            let matching = rules.matchingRules(path, isDirectory: isDirectory)
+            numbers.withLock { $0.subtract(matching) }
+        }
+    }
+
     /// Without rules, every entry is included.
-    var included: IgnoreRules
-    var excluded: IgnoreRules
+    let included: IgnoreRules
+    private let excluded: IgnoreRules
+    private let unusedIncludes: UnusedRules
+    private let unusedExcludes: UnusedRules
 
     package init(included: IgnoreRules = IgnoreRules(), excluded: IgnoreRules = IgnoreRules()) {
         self.included = included
         self.excluded = excluded
+        unusedIncludes = UnusedRules(included)
+        unusedExcludes = UnusedRules(excluded)
+    }
+
+    /// The numbers of the rules that matched no selected entry.
+    package var unmatchedIncludes: Set<Int> { unusedIncludes.numbers.withLock { $0 } }
+    /// The numbers of the rules that matched no skipped entry.
+    package var unmatchedExcludes: Set<Int> { unusedExcludes.numbers.withLock { $0 } }
+
+    func noteSelected(_ path: [[UInt8]], isDirectory: Bool) {
+        unusedIncludes.note(path, isDirectory: isDirectory)
+    }
+
+    func noteSkipped(_ path: [[UInt8]], mayBeDirectory: Bool) {
+        unusedExcludes.note(path, isDirectory: mayBeDirectory)
     }
 
     var rootScope: Scope { scope(of: [], isIncluded: included.isEmpty) }
 
     /// - Parameter parent: The scope of the directory at `path`, which holds the link.
-    func choice(for name: [UInt8], _ cid: CID, in path: [[UInt8]], _ parent: Scope) -> Choice {
-        let mayBeDirectory = cid.codec == .dagPB
+    func choice(for name: [UInt8], mayBeDirectory: Bool, in path: [[UInt8]], _ parent: Scope)
+        -> Choice
+    {
         guard parent != .complete else {
             return Choice(
                 takesFile: true, directoryScope: .complete, mayBeDirectory: mayBeDirectory)

@@ -3,87 +3,127 @@ import Importer
 import Multiformats
 import PosixIO
 
-/// Downloads the content of one file, or compares it with a copy on disk.
-struct FileRestorer {
-    let source: any BlockSupply
-    let meter: ProgressMeter
+/// Downloads the content of one file. It takes what it can from a copy on disk.
+struct FileRestorer: Sendable {
+    /// Pieces are collected up to this length, because each hand-off to a thread has its cost.
+    private static let writeByteCount = 2 << 20
 
-    /// Passes on the bytes of a file as they arrive.
-    func stream(
-        _ item: UnixFSItem, from offset: Int = 0, _ write: (UnsafeRawBufferPointer) throws -> Void
+    let streams: Streams
+    let item: UnixFSItem
+    let held: HeldBlocks?
+    /// Whether the output has content from an earlier run.
+    let isContinued: Bool
+    /// Another local file that may have some of the blocks.
+    let base: LocalCopy?
+
+    /// Advances the meter by the file's length, unless its blocks are held.
+    ///
+    /// - Parameters:
+    ///   - open: Returns the output. Like `finish`, it runs on a thread for file calls.
+    ///   - finish: Runs once the output has all its content.
+    func write(
+        open: @escaping @Sendable () throws -> FileDescriptor,
+        finish: @escaping @Sendable (FileDescriptor) throws -> Void
     ) async throws {
-        var walk = try FileWalk(root: item.cid, range: offset..<Int.max)
-        // A dag-pb leaf is asked for before it is announced, so its block is here already.
-        var held = (cid: item.cid, block: item.block)
-        while true {
-            switch try walk.next() {
-            case .needBlock(let wanted):
-                if wanted != held.cid {
-                    let block = try await source.block(wanted)
-                    held = (wanted, block)
+        let whole = FileRange(item)
+        let isInMemory =
+            whole.links.isEmpty || held != nil && whole.bytes.count <= Self.writeByteCount
+        guard isInMemory, !isContinued, base == nil else {
+            let file = try await streams.onDisk(open)
+            try await fill(file, with: whole)
+            return try await streams.onDisk { try finish(file) }
+        }
+        var pieces: [FilePiece] = []
+        try await whole.read(
+            whole.bytes, load: { try await streams.block($0, held) }, { pieces.append($0) })
+        if held == nil { streams.meter.add(whole.bytes.count) }
+        try await streams.onDisk { [pieces] in
+            let file = try open()
+            var writer = try SparseWriter(file, byteCount: whole.bytes.count)
+            try writer.write(pieces)
+            try finish(file)
+        }
+    }
+
+    private func fill(_ file: FileDescriptor, with whole: FileRange) async throws {
+        let (earlier, writer, isExtended) = try await streams.onDisk {
+            let earlier = try isContinued ? LocalCopy(file, streams) : nil
+            var writer = try SparseWriter(
+                file, byteCount: whole.bytes.count, isContinued: isContinued)
+            let isExtended = writer.extend()
+            return (earlier, writer, isExtended)
+        }
+        try await streams.forEachRange(of: whole, held, width: isExtended ? .max : 1) { range in
+            var known: [FilePiece] = []
+            if let earlier, !earlier.isHole(range.bytes) {
+                known = try await earlier.pieces(of: range, held)
+            }
+            if let base {
+                let offsets = Set(known.map(\.offset))
+                for piece in try await base.pieces(of: range, held)
+                where !offsets.contains(piece.offset) {
+                    known.append(FilePiece(offset: piece.offset, bytes: piece.bytes))
                 }
-                try held.block.withUnsafeBytes { try walk.supply($0, for: wanted) }
-            case .leaf(let leaf):
-                if leaf.cid != held.cid {
-                    let block = try await source.block(leaf.cid)
-                    held = (leaf.cid, block)
-                }
-                try held.block.withUnsafeBytes { bytes in
-                    let wanted = try leaf.wantedRange(in: bytes)
-                    try write(UnsafeRawBufferPointer(rebasing: bytes[wanted]))
-                    meter.add(wanted.count)
-                }
-            case .inlineData(let bytes):
-                try bytes.withUnsafeBytes { try write($0) }
-                meter.add(bytes.count)
-            case .done:
-                return
+                known.sort { $0.offset < $1.offset }
+            }
+            try await write(range, known: known, to: writer)
+        }
+    }
+
+    /// Writes the known pieces that the output lacks, and downloads the gaps between them.
+    private func write(_ range: FileRange, known: [FilePiece], to writer: SparseWriter) async throws
+    {
+        var pending: [FilePiece] = []
+        var pendingByteCount = 0
+        func flush() async throws {
+            try Task.checkCancellation()
+            try await streams.onDisk { [pending] in
+                var writer = writer
+                try writer.write(pending)
+            }
+            pending = []
+            pendingByteCount = 0
+        }
+        func add(_ piece: FilePiece) async throws {
+            pending.append(piece)
+            pendingByteCount += piece.bytes.count
+            if pendingByteCount >= Self.writeByteCount { try await flush() }
+        }
+        var offset = range.bytes.lowerBound
+        do {
+            for piece in known {
+                try await download(offset..<piece.offset, of: range, add)
+                if !piece.isLocal { try await add(piece) }
+                if held == nil { streams.meter.skip(piece.bytes.count) }
+                offset = piece.end
+            }
+            try await download(offset..<range.bytes.upperBound, of: range, add)
+        } catch  where BlockFault(error) != nil {
+            // A resumed run need not download these pieces again.
+            try await flush()
+            throw error
+        }
+        try await flush()
+    }
+
+    private func download(
+        _ gap: Range<Int>, of range: FileRange, _ emit: (FilePiece) async throws -> Void
+    ) async throws {
+        if gap.isEmpty { return }
+        var blocks = held
+        if held == nil {
+            let isOneBlock = range.links.contains {
+                $0.bytes == gap
+                    && UnixFSNode.isPlainLeaf($0.cid, tsize: $0.tsize, byteCount: gap.count)
+            }
+            if isOneBlock || range.links.isEmpty {
+                streams.meter.add(gap.count)
+            } else {
+                let inNode = gap.lowerBound - range.origin..<gap.upperBound - range.origin
+                blocks = try await streams.load(
+                    range.item.cid, .range(inNode), byteCount: min(gap.count, streams.sizes.range))
             }
         }
-    }
-
-    /// - Parameter isContinued: The file's verified prefix is kept.
-    func fill(_ file: FileDescriptor, with item: UnixFSItem, isContinued: Bool) async throws {
-        var offset = 0
-        if isContinued {
-            let copy = LocalCopy(file, try file.loadStatus(), source: source, meter: meter)
-            offset = try await copy.intactByteCount(item.node, item.block)
-            try file.truncate(to: offset)
-        }
-        var writer = SparseWriter(file, byteCount: offset)
-        try await stream(item, from: offset) { try writer.append($0) }
-    }
-
-    /// Loads an entry that is on disk. Its first block is rebuilt from that copy if possible.
-    func load(
-        _ entry: DirectoryEntry, from status: FileStatus, in parent: Directory
-    ) async throws -> UnixFSItem {
-        if status.kind == .file,
-            let block = try openCopy(entry.name, status, in: parent).soleBlock(entry.cid)
-        {
-            return try UnixFSItem(entry.cid, block)
-        }
-        return try UnixFSItem(entry.cid, await source.probe(entry.cid))
-    }
-
-    /// Whether an entry on disk is a file or symlink with the content of `item`.
-    func isEqual(
-        _ item: UnixFSItem, to name: [UInt8], _ status: FileStatus, in parent: Directory
-    ) async throws -> Bool {
-        let node = item.node
-        if node.type == .symlink, status.kind == .symbolicLink {
-            return try parent.loadLinkTarget(name) == item.symlinkTarget()
-        }
-        guard node.isFile, status.kind == .file, status.byteCount == node.fileByteCount else {
-            return false
-        }
-        let copy = try openCopy(name, status, in: parent)
-        return try await copy.intactByteCount(node, item.block) == node.fileByteCount
-    }
-
-    private func openCopy(_ name: [UInt8], _ status: FileStatus, in parent: Directory) throws
-        -> LocalCopy
-    {
-        LocalCopy(try parent.openToVerify(name, status), status, source: source, meter: meter)
+        try await range.read(gap, load: { try await streams.block($0, blocks) }, emit)
     }
 }

@@ -1,72 +1,134 @@
-import FileImport
+import Glibc
 import Importer
 import Multiformats
 import PosixIO
 
-/// Verifies a file on disk against a DAG. Only the DAG's inner nodes are downloaded.
-struct LocalCopy {
-    /// Deeper parts count as absent; `FileWalk` then rejects them.
-    private static let depthLimit = 64
+/// Verifies a file on disk against a DAG, by the boundaries of its blocks. Only the inner nodes, and
+/// leaves of an unknown encoding, are downloaded.
+struct LocalCopy: Sendable {
+    private struct Difference: Error {}
 
-    private let file: FileDescriptor
-    private let status: FileStatus
-    private let source: any BlockSupply
-    private let meter: ProgressMeter
-    private let verifier = BlockVerifier()
+    let file: FileDescriptor
+    let status: FileStatus
+    private let streams: Streams
 
-    init(
-        _ file: FileDescriptor, _ status: FileStatus, source: any BlockSupply, meter: ProgressMeter
-    ) {
+    init(_ file: FileDescriptor, _ streams: Streams) throws {
         self.file = file
-        self.status = status
-        self.source = source
-        self.meter = meter
+        self.streams = streams
+        status = try file.loadStatus()
+        // It may have been replaced since its kind was examined.
+        guard status.kind == .file else { throw IOError("read", file.path, .system(EINVAL)) }
     }
 
-    /// The block of `cid`, if it is a single-block file that equals this one.
-    func soleBlock(_ cid: CID) throws -> [UInt8]? {
+    /// The first block of a link, if it is a single-block file with this content.
+    func soleBlock(_ link: DirectoryEntry) async throws -> UnixFSItem? {
+        guard status.byteCount <= CARReader.maximumBlockByteCount else { return nil }
+        guard link.cid.codec == .dagPB else {
+            let whole = FileRange.Link(
+                cid: link.cid, tsize: link.tsize, bytes: 0..<status.byteCount)
+            return try await leaves([whole])[0].map { try UnixFSItem(link.cid, $0) }
+        }
         let time = UnixFSTime(
             seconds: status.modifiedSeconds, nanoseconds: status.modifiedNanoseconds)
-        return try leaf(
-            cid, 0..<status.byteCount, EntryMetadata(mode: status.permissions, mtime: time))
-    }
-
-    /// The length of the leading leaves of `node` that the file contains from `start` on.
-    func intactByteCount(
-        _ node: UnixFSNode, _ block: [UInt8], from start: Int = 0, depth: Int = 0
-    ) async throws -> Int {
-        var done = node.payload.count
-        guard depth <= Self.depthLimit, start + done <= status.byteCount,
-            try file.readAll(count: done, at: start) == Array(block[node.payload])
-        else { return 0 }
-        for (link, byteCount) in zip(node.links, node.blockByteCounts) where byteCount > 0 {
-            try Task.checkCancellation()
-            let range = start + done..<start + done + byteCount
-            let intact = try await intactByteCount(link.cid, range, depth: depth + 1)
-            done += intact
-            if intact < byteCount { break }
+        let metadata = EntryMetadata(mode: status.permissions, mtime: time)
+        return try await streams.onDisk {
+            try LeafReconstruction.block(
+                link.cid, content: file.readAll(count: status.byteCount, at: 0), metadata: metadata,
+                verifier: BlockVerifier()
+            ).map { try UnixFSItem(link.cid, $0) }
         }
-        return done
     }
 
-    private func intactByteCount(_ cid: CID, _ range: Range<Int>, depth: Int) async throws -> Int {
-        if try leaf(cid, range, .none) != nil {
-            meter.skip(range.count)
-            return range.count
+    func hasContent(of item: UnixFSItem, _ held: HeldBlocks? = nil) async throws -> Bool {
+        guard item.node.isFile, item.node.fileByteCount == status.byteCount else { return false }
+        do {
+            try await streams.forEachRange(of: FileRange(item), held) { range in
+                let found = try await pieces(of: range, held).filter(\.isLocal)
+                guard found.reduce(0, { $0 + $1.bytes.count }) == range.bytes.count else {
+                    throw Difference()
+                }
+            }
+            return true
+        } catch is Difference {
+            return false
         }
-        guard cid.codec == .dagPB, range.lowerBound < status.byteCount else { return 0 }
-        let block = try await source.probe(cid)
-        let node = try UnixFSItem(cid, block).node
-        guard node.isFile, node.fileByteCount == range.count else { return 0 }
-        return try await intactByteCount(node, block, from: range.lowerBound, depth: depth)
     }
 
-    private func leaf(_ cid: CID, _ range: Range<Int>, _ metadata: EntryMetadata) throws -> [UInt8]?
-    {
-        guard range.count <= CARReader.maximumBlockByteCount, range.upperBound <= status.byteCount
+    /// Whether the file system knows that nothing was ever written there.
+    func isHole(_ bytes: Range<Int>) -> Bool {
+        let seekData: Int32 = 3
+        let next = lseek(file.number, bytes.lowerBound, seekData)
+        return next < 0 ? errno == ENXIO : next >= bytes.upperBound
+    }
+
+    /// The parts of a range that the file has, or that the nodes contain, in order.
+    func pieces(of range: FileRange, _ held: HeldBlocks?) async throws -> [FilePiece] {
+        var pieces: [FilePiece] = []
+        if let own = range.ownContent {
+            let local = try await streams.onDisk { try read(own.offset..<own.end) }
+            pieces.append(
+                FilePiece(offset: own.offset, bytes: own.bytes, isLocal: local?[...] == own.bytes))
+        }
+        for (link, content) in zip(range.links, try await leaves(range.links)) {
+            if let content {
+                pieces.append(
+                    FilePiece(offset: link.bytes.lowerBound, bytes: content[...], isLocal: true))
+            } else if link.bytes.lowerBound < status.byteCount,
+                !UnixFSNode.isPlainLeaf(link.cid, tsize: link.tsize, byteCount: link.bytes.count)
+            {
+                let child = try range.child(link, block: await streams.block(link.cid, held))
+                pieces += try await self.pieces(of: child, held)
+            }
+        }
+        return pieces
+    }
+
+    /// For each link, the file's bytes if they make up its block.
+    private func leaves(_ links: [FileRange.Link]) async throws -> [[UInt8]?] {
+        try Task.checkCancellation()
+        var contents = try await streams.onDisk {
+            try links.map { link -> [UInt8]? in
+                guard let content = try read(link.bytes) else { return nil }
+                guard link.cid.codec == .dagPB else { return content }
+                let block = try LeafReconstruction.block(
+                    link.cid, content: content, metadata: .none, verifier: BlockVerifier())
+                return block == nil ? nil : content
+            }
+        }
+        let raw = links.indices.filter { links[$0].cid.codec != .dagPB && contents[$0] != nil }
+        let blocks = raw.map { BatchVerifier.Block(cid: links[$0].cid, bytes: contents[$0] ?? []) }
+        for (index, isIntact) in zip(raw, try await streams.verifier.verdicts(for: blocks))
+        where !isIntact {
+            contents[index] = nil
+        }
+        return contents
+    }
+
+    /// `nil` if these bytes cannot be a block of this file.
+    private func read(_ bytes: Range<Int>) throws -> [UInt8]? {
+        guard bytes.count <= CARReader.maximumBlockByteCount, bytes.upperBound <= status.byteCount
         else { return nil }
-        return try LeafReconstruction.block(
-            cid, content: file.readAll(count: range.count, at: range.lowerBound),
-            metadata: metadata, verifier: verifier)
+        return try file.readAll(count: bytes.count, at: bytes.lowerBound)
+    }
+}
+
+extension Streams {
+    func openCopy(_ name: [UInt8], _ status: FileStatus, in parent: Directory) async throws
+        -> LocalCopy
+    {
+        try await onDisk { try LocalCopy(parent.openToVerify(name, status), self) }
+    }
+
+    /// Whether an entry on disk is a file or symlink with the content of `item`.
+    func isEqual(
+        _ item: UnixFSItem, to name: [UInt8], _ status: FileStatus, in parent: Directory,
+        _ held: HeldBlocks? = nil
+    ) async throws -> Bool {
+        if item.node.type == .symlink, status.kind == .symbolicLink {
+            return try await onDisk { try parent.loadLinkTarget(name) } == item.symlinkTarget()
+        }
+        guard item.node.isFile, status.kind == .file, status.byteCount == item.node.fileByteCount
+        else { return false }
+        return try await openCopy(name, status, in: parent).hasContent(of: item, held)
     }
 }

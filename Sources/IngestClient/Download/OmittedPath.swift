@@ -4,8 +4,8 @@ import Importer
 import PosixIO
 
 /// An entry that `--keep-going` did not save as it is stored.
-package struct OmittedPath: Encodable, Equatable {
-    package enum Reason: String, Encodable {
+package struct OmittedPath: Encodable, Equatable, Sendable {
+    package enum Reason: String, Encodable, Sendable {
         case damaged, missing, unavailable
         case collision, exists, unwritable, unsupported
         /// The content was saved, without its mode or time.
@@ -44,7 +44,7 @@ package struct OmittedPath: Encodable, Equatable {
     private static func reason(for error: any Error) -> Reason? {
         switch error {
         case is NameCollision: .collision
-        case is NameTaken: .exists
+        case is NameTaken, is DirectoryInTheWay: .exists
         case is UnsupportedContent, is DAGReadError, VerificationError.badEntryName: .unsupported
         case let error as IOError where !fatalCodes.contains(error.code ?? 0): .unwritable
         default: nil
@@ -59,5 +59,15 @@ struct NameCollision: Error, CustomStringConvertible {
     var description: String {
         "cannot save \(path): the destination treats its name and that of another entry as the "
             + "same; use a case-sensitive file system, or omit it with --exclude or --keep-going"
+    }
+}
+
+/// An update would have to replace a directory that has entries.
+struct DirectoryInTheWay: Error, CustomStringConvertible {
+    let path: String
+
+    var description: String {
+        "\(path) is a file in this version, but the local directory is not empty; move it away, or "
+            + "use --delete, which spares excluded paths and, without --hidden, dotfiles"
     }
 }

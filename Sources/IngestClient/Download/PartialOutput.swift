@@ -1,78 +1,113 @@
-import FileImport
 import Glibc
-import Multiformats
 import PosixIO
 
 /// The file or directory that holds a download until it is complete.
 ///
-/// Its name is derived from the content and the destination, so a rerun finds it. A resumable
-/// download uses a visible name. Other downloads use a hidden one, and every download removes the
-/// hidden entries beside it that no running process has locked.
-struct PartialOutput {
-    private static let (prefix, suffix) = (Array(".ingest-".utf8), Array(".partial".utf8))
-    /// Earlier releases use at most 16 digits and take no lock.
-    private static let tagDigitCount = 20
-    private static let unlockedLifetimeSeconds: Int64 = 7 * 86_400
-
+/// A resumable download uses a visible name and a lease. Other downloads use a hidden name that
+/// belongs to this machine.
+struct PartialOutput: Sendable {
     let parent: Directory
     let name: [UInt8]
     /// Holds the lock. Writable if the output is a file.
     let file: FileDescriptor
     /// Whether an earlier run created it.
     let isContinued: Bool
+    let sync: OutputSync
     /// `nil` if the entries of the output are merged into `parent`.
     private let finalName: [UInt8]?
-    private let resumableName: [UInt8]
+    private let names: PartialName
+    private let isDirectory: Bool
+    private let lease: OutputLease?
     private let notify: NoticeHandler
 
     /// - Parameter content: Identifies what is downloaded, and in which format.
-    init(
+    static func open(
         of content: String, as finalName: [UInt8]?, in parent: Directory, isDirectory: Bool,
-        resumes: Bool, notify: @escaping NoticeHandler = { _ in }
-    ) throws {
-        let identity = Array("\(content)/".utf8) + (finalName ?? [])
-        let digest = try identity.withUnsafeBytes { try BlockHasher(.sha2_256).digest($0) }
-        let tag = Array(Hexadecimal.text(digest).utf8.prefix(Self.tagDigitCount))
-        let hidden = Self.prefix + tag + Self.suffix
-        var visible = finalName.flatMap { $0.count <= 200 ? $0 : nil } ?? Array("ingest".utf8)
-        visible.append(UInt8(ascii: "."))
-        visible += tag + Self.suffix
-        if resumes, try parent.loadStatus(visible) == nil {
-            try Self.ifAbandoned(hidden, in: parent) {
-                try parent.rename(hidden, to: visible, in: parent)
-            }
+        resumes: Bool, timing: OutputLease.Timing = .init(), notify: @escaping NoticeHandler
+    ) async throws -> PartialOutput {
+        let names = try PartialName(of: content, as: finalName)
+        let lease = try await resumes ? lease(names, in: parent, timing, notify) : nil
+        do {
+            return try PartialOutput(
+                names, as: finalName, in: parent, isDirectory: isDirectory, lease: lease,
+                notify: notify)
+        } catch {
+            try lease?.release()
+            throw error
         }
-        Self.removeAbandoned(in: parent, notify: notify)
-        let name = resumes ? visible : hidden
-        (file, isContinued) = try Self.claim(name, in: parent, isDirectory: isDirectory)
-        self.name = name
-        self.parent = parent
-        self.notify = notify
-        self.finalName = finalName
-        resumableName = visible
     }
 
-    func publish() throws {
-        defer { withExtendedLifetime(file) {} }
-        if let finalName {
-            try parent.rename(name, to: finalName, in: parent)
-        } else {
-            try parent.openDirectory(name).moveEntries(into: parent)
-            try parent.removeTree(name)
+    /// - Parameter lease: Makes the output resumable.
+    init(
+        _ names: PartialName, as finalName: [UInt8]?, in parent: Directory, isDirectory: Bool,
+        lease: OutputLease? = nil, notify: @escaping NoticeHandler
+    ) throws {
+        if lease != nil, try parent.loadStatus(names.resumable) == nil {
+            try PartialName.ifUnlocked(names.hidden, in: parent) {
+                try parent.rename(names.hidden, to: names.resumable, in: parent)
+            }
         }
-        try Self.ifAbandoned(resumableName, in: parent) { try parent.removeTree(resumableName) }
+        var name = lease == nil ? names.hidden : names.resumable
+        var claim = try Self.claim(name, in: parent, isDirectory: isDirectory)
+        if lease == nil, claim.isContinued, !claim.isLocked {
+            // Without locks, another process on this machine may be writing it.
+            name = PartialName.unique
+            claim = try Self.claim(name, in: parent, isDirectory: isDirectory)
+        }
+        self.name = name
+        self.parent = parent
+        self.finalName = finalName
+        self.names = names
+        self.isDirectory = isDirectory
+        self.lease = lease
+        self.notify = notify
+        file = claim.file
+        isContinued = claim.isContinued
+        sync = OutputSync(claim.file)
+    }
+
+    /// Makes the output durable, and then gives it its final name.
+    ///
+    /// - Parameter replaces: Replaces an entry of that name.
+    func publish(replaces: Bool = false) throws {
+        defer { withExtendedLifetime(file) {} }
+        try sync.flush()
+        if try lease?.isHeld == false { throw Self.busy(name, in: parent) }
+        if let finalName {
+            if replaces {
+                try parent.replace(finalName, with: name, isDirectory: isDirectory)
+            } else {
+                try parent.rename(name, to: finalName, in: parent)
+            }
+            try parent.file.synchronizeIfSupported()
+        } else {
+            try parent.openDirectory(name).moveEntries(into: parent, sync)
+            try parent.removeTree(name)
+            try sync.flush()
+        }
+        if let lease { return try lease.release() }
+        try PartialName.ifUnlocked(names.resumable, in: parent) {
+            guard try !OutputLease.isHeldElsewhere(names.owner, in: parent) else { return }
+            try parent.removeTree(names.resumable)
+            try parent.removeTree(names.owner)
+        }
     }
 
     /// Removes the output of a failed download, unless it can be resumed.
     func abandon() {
         defer { withExtendedLifetime(file) {} }
         do {
-            guard let status = try parent.loadStatus(name) else { return }
-            guard name == resumableName, try !isEmpty(status) else {
-                return try parent.removeTree(name)
+            guard try lease?.isHeld != false else { return }
+            if let status = try parent.loadStatus(name) {
+                if lease == nil ? true : try isEmpty(status) {
+                    try parent.removeTree(name)
+                } else {
+                    notify(
+                        "partial output is kept in \(parent.shown(name)); run the same command "
+                            + "to resume")
+                }
             }
-            notify(
-                "partial output is kept in \(parent.shown(name)); run the same command to resume")
+            try lease?.release()
         } catch {
             notify("warning: \(error); delete the partial output \(parent.shown(name))")
         }
@@ -83,97 +118,63 @@ struct PartialOutput {
         return try parent.openDirectory(name).isEmpty
     }
 
-    // MARK: Locking
+    // MARK: Claiming
 
-    private static func claim(
-        _ name: [UInt8], in parent: Directory, isDirectory: Bool
-    ) throws -> (FileDescriptor, Bool) {
+    private static func lease(
+        _ names: PartialName, in parent: Directory, _ timing: OutputLease.Timing,
+        _ notify: NoticeHandler
+    ) async throws -> OutputLease {
+        if let lease = try OutputLease(names.owner, in: parent, timing: timing) { return lease }
+        let isLocal = try !OutputLease.isHeldElsewhere(names.owner, in: parent)
+        switch try PartialName.lock(names.resumable, in: parent, isForWriting: false) {
+        case .held where isLocal:
+            try parent.removeTree(names.owner)
+        case .refused where try parent.loadStatus(names.resumable) != nil:
+            throw busy(names.resumable, in: parent)
+        default:
+            notify(
+                "waiting up to \(timing.expiry.components.seconds) s to see whether another "
+                    + "machine is still writing \(parent.shown(names.resumable))")
+            guard try await OutputLease.expire(names.owner, in: parent, timing: timing) else {
+                throw busy(names.resumable, in: parent)
+            }
+        }
+        guard let lease = try OutputLease(names.owner, in: parent, timing: timing) else {
+            throw busy(names.resumable, in: parent)
+        }
+        return lease
+    }
+
+    private static func claim(_ name: [UInt8], in parent: Directory, isDirectory: Bool) throws
+        -> (file: FileDescriptor, isContinued: Bool, isLocked: Bool)
+    {
         // Another download's cleanup can lock and remove a new entry before this one locks it.
         for _ in 0..<20 {
             let status = try parent.loadStatus(name)
             do {
                 if status != nil {
                     guard status?.kind == (isDirectory ? .directory : .file),
-                        isOwned(name, in: parent)
+                        PartialName.isOwned(name, in: parent)
                     else { throw NameTaken(path: parent.shown(name)) }
                 } else if isDirectory {
                     try parent.createDirectory(name)
                 } else {
                     _ = try parent.createFile(name)
                 }
-                if let file = try lock(name, in: parent) { return (file, status != nil) }
+                switch try PartialName.lock(name, in: parent, isForWriting: true) {
+                case .held(let file): return (file, status != nil, true)
+                case .unsupported(let file): return (file, status != nil, false)
+                case .refused: break
+                }
             } catch let error as IOError where error.isAlreadyThere {
                 continue
             }
             usleep(10_000)
         }
-        throw DownloadError.failed(
-            "another process is downloading to \(parent.shown(name)); wait for it to exit")
+        throw busy(name, in: parent)
     }
 
-    /// - Parameter isStrict: Gives up on a file system without locks, instead of proceeding.
-    /// - Returns: `nil` if the entry is gone or locked by another process.
-    private static func lock(
-        _ name: [UInt8], in parent: Directory, isStrict: Bool = false
-    ) throws -> FileDescriptor? {
-        guard let status = try parent.loadStatus(name), [.file, .directory].contains(status.kind)
-        else { return nil }
-        do {
-            // Cleanup must not change the mode of an entry that is about to be published.
-            if !isStrict { try parent.makeWritable(name, status) }
-            let isWritable = status.kind == .file && (!isStrict || status.permissions & 0o200 != 0)
-            let file = try isWritable ? parent.openForUpdate(name) : parent.openFile(name)
-            if flock(file.number, LOCK_EX | LOCK_NB) != 0, isStrict || errno == EWOULDBLOCK {
-                return nil
-            }
-            return try parent.loadStatus(name)?.inode == file.loadStatus().inode ? file : nil
-        } catch {
-            guard error.isNotFound else { throw error }
-            return nil
-        }
-    }
-
-    /// The name is predictable, so in a shared directory another user could have created it.
-    private static func isOwned(_ name: [UInt8], in parent: Directory) -> Bool {
-        var (entry, directory) = (stat(), stat())
-        let (number, path) = (parent.file.number, RawPath(bytes: name).cString)
-        guard fstatat(number, path, &entry, AT_SYMLINK_NOFOLLOW) == 0,
-            fstat(number, &directory) == 0
-        else { return false }
-        // Some mounts report one owner for all files.
-        return entry.st_uid == geteuid() || entry.st_uid == directory.st_uid
-    }
-
-    // MARK: Cleanup
-
-    private static func ifAbandoned(
-        _ name: [UInt8], in parent: Directory, _ body: () throws -> Void
-    ) throws {
-        guard isOwned(name, in: parent), let file = try lock(name, in: parent, isStrict: true)
-        else { return }
-        try withExtendedLifetime(file, body)
-    }
-
-    private static func removeAbandoned(in parent: Directory, notify: NoticeHandler) {
-        do {
-            let names = try parent.openNames()
-            while let name = try names.next() {
-                guard try isRemovable(name, in: parent) else { continue }
-                try ifAbandoned(name, in: parent) { try parent.removeTree(name) }
-            }
-        } catch {
-            notify("warning: cannot remove the partial output of an earlier download: \(error)")
-        }
-    }
-
-    private static func isRemovable(_ name: [UInt8], in parent: Directory) throws -> Bool {
-        guard name.starts(with: prefix), name.suffix(suffix.count).elementsEqual(suffix) else {
-            return false
-        }
-        let tag = name.dropFirst(prefix.count).dropLast(suffix.count)
-        guard tag.count >= 12, tag.allSatisfy({ isxdigit(Int32($0)) != 0 }) else { return false }
-        if tag.count == tagDigitCount { return true }
-        guard tag.count <= 16, let status = try parent.loadStatus(name) else { return false }
-        return Int64(time(nil)) - status.changedSeconds > unlockedLifetimeSeconds
+    private static func busy(_ name: [UInt8], in parent: Directory) -> DownloadError {
+        .failed("another process is downloading to \(parent.shown(name)); wait for it to exit")
     }
 }

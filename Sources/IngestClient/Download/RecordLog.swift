@@ -25,20 +25,35 @@ package struct RecordLog {
     }
 
     package func replay(_ body: ([UInt8]) throws -> Void) throws {
-        var offset: UInt64 = 0
-        for byteCount in spilledByteCounts {
-            var bytes = [UInt8](repeating: 0, count: byteCount)
-            try bytes.withUnsafeMutableBytes { try file?.read(at: offset, into: $0) }
-            offset += UInt64(byteCount)
-            try Self.replay(in: bytes, body)
-        }
-        try Self.replay(in: buffer, body)
+        for index in 0..<batchCount { try batch(index).forEach(body) }
     }
 
-    private static func replay(in bytes: [UInt8], _ body: ([UInt8]) throws -> Void) throws {
-        try bytes.withUnsafeBytes { bytes in
+    var batchCount: Int { spilledByteCounts.count + 1 }
+
+    /// The records of one buffer.
+    func batch(_ index: Int) throws -> [[UInt8]] {
+        var bytes = buffer
+        if index < spilledByteCounts.count {
+            let offset = UInt64(spilledByteCounts[..<index].reduce(0, +))
+            bytes = [UInt8](repeating: 0, count: spilledByteCounts[index])
+            try bytes.withUnsafeMutableBytes { try file?.read(at: offset, into: $0) }
+        }
+        return try bytes.withUnsafeBytes { bytes in
             var cursor = ByteCursor(bytes)
-            while !cursor.isAtEnd { try body(cursor.run()) }
+            var records: [[UInt8]] = []
+            while !cursor.isAtEnd { records.append(try cursor.run()) }
+            return records
         }
     }
+}
+
+extension [UInt8] {
+    mutating func appendPath(_ names: [[UInt8]]) {
+        appendNumber(UInt64(names.count))
+        for name in names { appendRun(name) }
+    }
+}
+
+extension ByteCursor {
+    mutating func path() throws -> [[UInt8]] { try (0..<count()).map { _ in try run() } }
 }

@@ -2,20 +2,21 @@ import Glibc
 import Importer
 import Multiformats
 import PosixIO
+import Synchronization
 
 /// The existing directories that a resumed download adds to.
 ///
 /// One that an earlier `get` made read-only is opened to its owner until the download stops. When
 /// the download is complete, each gets its stored time, which adding entries has changed.
-final class ResumedDirectories {
+final class ResumedDirectories: Sendable {
     private static let ownerAccess: UInt32 = 0o700
     /// The sticky bit marks a destination that a run has opened, in case that run is killed.
     private static let openedMark: UInt32 = 0o1000
 
     private let root: Directory
     private let rootAttributes: EntryMetadata
-    /// The depth, name and final attributes of each directory below the root, in preorder.
-    private var log = RecordLog()
+    /// The path and final attributes of each directory below the root, children before parents.
+    private let log = Mutex(RecordLog())
 
     init(root: Directory, stored: EntryMetadata) throws {
         let current = try root.file.loadStatus().permissions
@@ -33,16 +34,20 @@ final class ResumedDirectories {
         }
     }
 
-    /// - Parameter depth: 1 for an entry of the root. Calls must be in depth-first order.
-    func open(
-        _ name: [UInt8], _ status: FileStatus, in parent: Directory, depth: Int,
-        stored: EntryMetadata
-    ) throws -> Directory {
-        let mode = Self.lockedMode(status.permissions, stored: stored.mode)
-        if mode != nil { try Self.ifOwner { try parent.makeWritable(name, status) } }
-        let directory = try parent.openDirectory(name)
-        try log.append(Self.record(depth, name, EntryMetadata(mode: mode, mtime: stored.mtime)))
-        return directory
+    /// Gives the owner access to a directory. It must be passed to `leave` afterwards.
+    func open(_ name: [UInt8], _ status: FileStatus, in parent: Directory, stored: EntryMetadata)
+        throws
+    {
+        guard Self.lockedMode(status.permissions, stored: stored.mode) != nil else { return }
+        try Self.ifOwner { try parent.makeWritable(name, status) }
+    }
+
+    /// - Parameter status: The one that was passed to `open`.
+    func leave(_ path: [[UInt8]], _ status: FileStatus, stored: EntryMetadata) throws {
+        let attributes = EntryMetadata(
+            mode: Self.lockedMode(status.permissions, stored: stored.mode), mtime: stored.mtime)
+        guard !attributes.isEmpty else { return }
+        try log.withLock { try $0.append(Self.record(path, attributes)) }
     }
 
     func finish() throws { try close(settingTimes: true) }
@@ -67,38 +72,32 @@ final class ResumedDirectories {
 
     /// Children come first, because the mode of their parent may deny access to them.
     private func close(settingTimes: Bool) throws {
-        var open = [(directory: root, attributes: rootAttributes)]
-        func close(downTo depth: Int) throws {
-            while open.count > depth {
-                let (directory, attributes) = open.removeLast()
-                try Self.ifOwner {
-                    if let mode = attributes.mode { try directory.file.setPermissions(mode) }
-                    guard settingTimes else { return }
-                    try directory.file.apply(EntryMetadata(mtime: attributes.mtime))
-                }
+        func close(_ directory: Directory, _ attributes: EntryMetadata) throws {
+            try Self.ifOwner {
+                if let mode = attributes.mode { try directory.file.setPermissions(mode) }
+                guard settingTimes else { return }
+                try directory.file.apply(EntryMetadata(mtime: attributes.mtime))
             }
         }
-        try log.replay { record in
-            let (depth, name, attributes) = try record.withUnsafeBytes(Self.decode)
-            try close(downTo: depth)
-            open.append((try open[depth - 1].directory.openDirectory(name), attributes))
+        try log.withLock { log in
+            try log.replay { record in
+                let (path, attributes) = try record.withUnsafeBytes(Self.decode)
+                try close(root.openDirectory(path: path), attributes)
+            }
         }
-        try close(downTo: 0)
+        try close(root, rootAttributes)
     }
 
     /// A directory of another user was not made by this user's `get`, and keeps its attributes.
-    private static func ifOwner(_ change: () throws -> Void) throws {
+    static func ifOwner(_ change: () throws -> Void) throws {
         do {
             try change()
         } catch let error as IOError where error.code == EPERM {}
     }
 
-    private static func record(_ depth: Int, _ name: [UInt8], _ attributes: EntryMetadata)
-        -> [UInt8]
-    {
+    private static func record(_ path: [[UInt8]], _ attributes: EntryMetadata) -> [UInt8] {
         var bytes: [UInt8] = []
-        bytes.appendNumber(UInt64(depth))
-        bytes.appendRun(name)
+        bytes.appendPath(path)
         bytes.append(attributes.mode == nil ? 0 : 1)
         if let mode = attributes.mode { bytes.appendNumber(UInt64(mode)) }
         bytes.append(attributes.mtime == nil ? 0 : 1)
@@ -110,15 +109,15 @@ final class ResumedDirectories {
     }
 
     private static func decode(_ record: UnsafeRawBufferPointer) throws
-        -> (depth: Int, name: [UInt8], attributes: EntryMetadata)
+        -> (path: [[UInt8]], attributes: EntryMetadata)
     {
         var (cursor, attributes) = (ByteCursor(record), EntryMetadata.none)
-        let (depth, name) = (try cursor.count(), try cursor.run())
+        let path = try cursor.path()
         if try cursor.byte() == 1 { attributes.mode = UInt32(try cursor.number()) }
         if try cursor.byte() == 1 {
             attributes.mtime = try UnixFSTime(
                 seconds: Int64(bitPattern: cursor.number()), nanoseconds: UInt32(cursor.number()))
         }
-        return (depth, name, attributes)
+        return (path, attributes)
     }
 }

@@ -1,53 +1,75 @@
 import Glibc
 import PosixIO
 
-/// Appends to a file and leaves holes in place of pages of zeros.
-struct SparseWriter {
+/// Writes the ranges of a file, and leaves holes in place of pages of zeros.
+struct SparseWriter: Sendable {
     private static let pageByteCount = 4096
 
     private let file: FileDescriptor
-    private var byteCount: Int
-    private var makesHoles = true
+    private let byteCount: Int
+    /// Whether the file may have content where zeros belong.
+    private let isContinued: Bool
+    /// Whether the file has its final length; `nil` until that has been tried.
+    private var isExtended: Bool?
 
-    /// - Parameter byteCount: The current length of the file.
-    init(_ file: FileDescriptor, byteCount: Int) {
+    /// - Parameter byteCount: The final length of the file.
+    init(_ file: FileDescriptor, byteCount: Int, isContinued: Bool = false) throws(IOError) {
         self.file = file
         self.byteCount = byteCount
+        self.isContinued = isContinued
+        guard isContinued else { return }
+        try file.truncate(to: byteCount)
+        isExtended = true
     }
 
-    mutating func append(_ bytes: UnsafeRawBufferPointer) throws(IOError) {
-        var rest = bytes
-        while !rest.isEmpty {
-            let (count, isZero) = firstRun(of: rest)
-            if !isZero || !extend(by: count) {
-                try file.writeAll(UnsafeRawBufferPointer(rebasing: rest[..<count]), at: byteCount)
+    /// Gives the file its final length.
+    ///
+    /// - Returns: `false` if the file must be written in order.
+    mutating func extend() -> Bool {
+        if let isExtended { return isExtended }
+        // Mounts of object stores accept only sequential writes. The write reports other causes.
+        isExtended = (try? file.truncate(to: byteCount)) != nil
+        return isExtended == true
+    }
+
+    mutating func write(_ pieces: [FilePiece]) throws {
+        for piece in pieces {
+            try piece.bytes.withUnsafeBytes { try write($0, at: piece.offset) }
+        }
+    }
+
+    private mutating func write(_ bytes: UnsafeRawBufferPointer, at start: Int) throws {
+        var done = 0
+        while done < bytes.count {
+            let rest = UnsafeRawBufferPointer(rebasing: bytes[done...])
+            let offset = start + done
+            let (count, isZero) = Self.firstRun(of: rest, at: offset)
+            if try !isZero || !readsAsZeros(count, at: offset) {
+                try file.writeAll(UnsafeRawBufferPointer(rebasing: rest[..<count]), at: offset)
             }
-            byteCount += count
-            rest = UnsafeRawBufferPointer(rebasing: rest[count...])
+            done += count
+        }
+    }
+
+    private mutating func readsAsZeros(_ count: Int, at offset: Int) throws -> Bool {
+        guard isContinued else { return extend() }
+        return try file.readAll(count: count, at: offset).withUnsafeBytes {
+            Self.isZero($0, 0..<count)
         }
     }
 
     /// The leading pages of the file, whole or partial, that are all zero or all not.
-    private func firstRun(of bytes: UnsafeRawBufferPointer) -> (count: Int, isZero: Bool) {
-        var end = min(bytes.count, Self.pageByteCount - byteCount % Self.pageByteCount)
-        let isZero = Self.isZero(bytes, 0..<end)
+    private static func firstRun(of bytes: UnsafeRawBufferPointer, at offset: Int)
+        -> (count: Int, isZero: Bool)
+    {
+        var end = min(bytes.count, pageByteCount - offset % pageByteCount)
+        let isZero = isZero(bytes, 0..<end)
         while end < bytes.count {
-            let page = end..<min(bytes.count, end + Self.pageByteCount)
+            let page = end..<min(bytes.count, end + pageByteCount)
             guard Self.isZero(bytes, page) == isZero else { break }
             end = page.upperBound
         }
         return (end, isZero)
-    }
-
-    private mutating func extend(by count: Int) -> Bool {
-        guard makesHoles else { return false }
-        do {
-            try file.truncate(to: byteCount + count)
-        } catch {
-            // Mounts of object stores accept only sequential writes. The write reports other causes.
-            makesHoles = false
-        }
-        return makesHoles
     }
 
     private static func isZero(_ bytes: UnsafeRawBufferPointer, _ range: Range<Int>) -> Bool {

@@ -2,18 +2,36 @@ import Importer
 import Multiformats
 
 extension UnixFSNode {
-    /// Covers the tag and length of the dag-pb Data field, and the UnixFS type that starts it.
+    /// Covers the start of the dag-pb Data field, the UnixFS type, and the length of the content.
     static let typePrefixByteCount = 16
 
-    /// Whether the first bytes of a dag-pb block show that it is not a directory. They cannot if
-    /// the block has links, which come first.
-    static func isFileOrSymlink(prefix: [UInt8]) -> Bool {
-        let (dataTag, typeTag): (UInt8, UInt8) = (0x0a, 0x08)
-        let message = prefix.dropFirst().drop { $0 >= 0x80 }.dropFirst()
-        guard prefix.first == dataTag, message.first == typeTag,
-            let number = message.dropFirst().first, let type = NodeType(rawValue: UInt64(number))
-        else { return false }
-        return type == .file || type == .raw || type == .symlink
+    /// What the first bytes of a dag-pb block show about a file or symlink. They show nothing if the
+    /// block has links, which come first.
+    static func describeLeaf(prefix: [UInt8]) -> (isSymlink: Bool, byteCount: Int)? {
+        let (dataTag, typeTag, contentTag): (UInt8, UInt8, UInt8) = (0x0a, 0x08, 0x12)
+        // Bytes that cannot be parsed show nothing either.
+        return try? prefix.withUnsafeBytes { bytes in
+            var cursor = ByteCursor(bytes)
+            guard try cursor.byte() == dataTag, try cursor.number() > 0,
+                try cursor.byte() == typeTag, let type = NodeType(rawValue: try cursor.number()),
+                [.file, .raw, .symlink].contains(type)
+            else { return nil }
+            let hasContent = try !cursor.isAtEnd && cursor.byte() == contentTag
+            return (type == .symlink, try hasContent ? Int(clamping: cursor.number()) : 0)
+        }
+    }
+
+    /// Whether a link's size is that of a block with this much content and nothing else, as
+    /// `LeafReconstruction` builds it.
+    static func isPlainLeaf(_ cid: CID, tsize: UInt64, byteCount: Int) -> Bool {
+        guard cid.codec == .dagPB else { return true }
+        guard byteCount <= CARReader.maximumBlockByteCount else { return false }
+        func fieldByteCount(_ number: Int) -> Int {
+            1 + max(1, (number.bitWidth - number.leadingZeroBitCount + 6) / 7)
+        }
+        let content = byteCount == 0 ? 0 : fieldByteCount(byteCount) + byteCount
+        let message = 2 + content + fieldByteCount(byteCount)
+        return tsize == fieldByteCount(message) + message
     }
 
     /// The name of the entry behind a link; `nil` for a part of a file or of a HAMT directory.

@@ -82,12 +82,13 @@ extension IngestService {
                 throw DownloadError.failed("a path cannot contain a NUL byte")
             }
             let content = try await Self.resolve(reference, client)
-            let selection = EntrySelection(
+            var settings = Download.Settings()
+            settings.resumes = options.resumes
+            settings.selection = EntrySelection(
                 included: IgnoreRules(lines: options.includePatterns.map { Array($0.utf8) }),
                 excluded: IgnoreRules(lines: options.excludePatterns.map { Array($0.utf8) }))
             let download = try await Download(
-                content, client, ProgressMeter(), resumes: options.resumes, selection: selection,
-                notify: onNotice)
+                content, client, ProgressMeter(), settings, notify: onNotice)
             if !options.allowsSymlink, let target = try download.symlinkTarget() {
                 throw DownloadError.failed(
                     "\(reference) is a symlink to \(target); set allowsSymlink to save it")

@@ -11,7 +11,8 @@ struct GetCommand: AsyncParsableCommand {
         discussion: """
             Files get their final names only when the download is complete; a failed download is \
             removed unless --resume is set. If the destination is an existing directory, entries \
-            are added to it. Existing files are never overwritten. Runs of zeros become holes.
+            are added to it. Existing files are overwritten only with --update, which downloads \
+            only the blocks that differ. Runs of zeros become holes.
 
             --include and --exclude take .gitignore patterns, relative to the downloaded \
             directory. An entry is saved if it is included and not excluded.
@@ -21,6 +22,8 @@ struct GetCommand: AsyncParsableCommand {
               ingest-cli get photos/2025/cover.jpg
               ingest-cli get --resume --keep-going photos -o restored
               ingest-cli get photos --include '*.jpg' --exclude /drafts/ -o restored
+              ingest-cli get photos --files-from wanted.txt -o restored
+              ingest-cli get --update --delete photos@7 -o restored
               ingest-cli get --format car photos -o photos.car
             """)
 
@@ -51,18 +54,10 @@ struct GetCommand: AsyncParsableCommand {
     var keepGoing = false
 
     @Option(
-        parsing: .singleValue,
         help: ArgumentHelp(
-            "Save only entries that match this pattern, and what is below them. Repeatable.",
-            valueName: "pattern"))
-    var include: [RawArgument] = []
-
-    @Option(
-        parsing: .singleValue,
-        help: ArgumentHelp(
-            "Skip entries that match this pattern, and what is below them. Repeatable.",
-            valueName: "pattern"))
-    var exclude: [RawArgument] = []
+            "Concurrent transfers, 1 to 64. Each needs about 20 MiB of memory.", valueName: "count")
+    )
+    var streams = Download.Settings.defaultStreamCount
 
     @Flag(
         help: ArgumentHelp(
@@ -73,6 +68,8 @@ struct GetCommand: AsyncParsableCommand {
     @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
     var progress: Bool?
 
+    @OptionGroup(title: "Selection options") var selecting: SelectionFlags
+    @OptionGroup(title: "Update options") var updating: UpdateFlags
     @OptionGroup var rootOptions: RootOptions
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
@@ -82,14 +79,24 @@ struct GetCommand: AsyncParsableCommand {
         if writesToStandardOutput, resume || keepGoing {
             throw ValidationError("--resume and --keep-going need a destination path, not -o -")
         }
-        if writesToStandardOutput || format == .car, !include.isEmpty || !exclude.isEmpty {
+        if writesToStandardOutput || format == .car, !selecting.isEmpty {
             throw ValidationError(
-                "--include and --exclude select files to save; they cannot be combined with -o - "
-                    + "or --format car")
+                "--include, --exclude and --files-from select files to save; they cannot be "
+                    + "combined with -o - or --format car")
         }
-        for pattern in include where IgnoreRules(lines: [pattern.bytes]).isEmpty {
+        if writesToStandardOutput || format == .car, updating.update {
+            throw ValidationError("--update cannot be combined with -o - or --format car")
+        }
+        if updating.delete, output == nil {
             throw ValidationError(
-                "--include '\(pattern)' is empty or a comment; write \\# for a leading #")
+                "--delete requires -o, to name the directory that it deletes from")
+        }
+        guard (1...64).contains(streams) else {
+            throw ValidationError("--streams must be between 1 and 64")
+        }
+        let inputs = [selecting.filesFrom, service.tokenFile, service.caFile].compactMap { $0 }
+        if inputs.count(where: StreamInput.isStandardInput) > 1 {
+            throw ValidationError("standard input can be read only once")
         }
         if format == .car, keepGoing {
             throw ValidationError(
@@ -116,41 +123,66 @@ struct GetCommand: AsyncParsableCommand {
     private func getFiles(
         _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter, showsTotal: Bool
     ) async throws {
-        let selection = EntrySelection(
-            included: IgnoreRules(lines: include.map(\.bytes)),
-            excluded: IgnoreRules(lines: exclude.map(\.bytes)))
-        let omissions = keepGoing ? OmissionReport(isJSON: service.isJSON) : nil
-        let download = try await Download(
-            path, client, meter, resumes: resume, selection: selection, onOmitted: omissions?.add,
-            notify: Console.notify)
+        let named = try NamedSelection(selecting)
+        var settings = Download.Settings()
+        settings.resumes = resume
+        settings.keepsGoing = keepGoing
+        settings.selection = named.selection
+        settings.streamCount = streams
+        settings.recordsHome = Download.Settings.defaultRecordsHome
+        let download = try await Download(path, client, meter, settings, notify: Console.notify)
         if writesToStandardOutput { return try await download.print() }
         if !allowSymlink, let target = try download.symlinkTarget() {
             throw CommandOutcome(
                 .local, "\(content) is a symlink to \(target); use --allow-symlink to save it")
         }
+        let isDirectory = download.item.node.isDirectory
+        if !isDirectory, selecting.filesFrom != nil {
+            throw CommandOutcome(.local, "--files-from needs a directory, but \(content) is a file")
+        }
+        let destination = try Destination(output, defaultName: path.lastName)
+        let omissions = keepGoing ? OmissionReport(isJSON: service.isJSON) : nil
         try await withThrowingTaskGroup(of: Void.self) { group in
             defer { group.cancelAll() }
             if showsTotal { group.addTask(operation: download.survey) }
-            try await save(download, defaultName: path.lastName, omissions)
+            try await save(download, to: destination, named, omissions)
         }
-        try omissions?.finish()
-        if !include.isEmpty, download.fileCount == 0 {
-            Console.shared.warn("--include selects no file; patterns are relative to \(content)")
-        }
+        let unmatched = isDirectory ? named.reportUnmatched(in: content) : nil
+        try omissions?.finish(retryFlag: updating.update ? "--update" : "--resume")
+        if let unmatched { throw unmatched }
     }
 
     private func save(
-        _ download: Download, defaultName: [UInt8], _ omissions: OmissionReport?
+        _ download: Download, to destination: Destination, _ named: NamedSelection,
+        _ omissions: OmissionReport?
     ) async throws {
+        var deletedCount: Int?
         do {
-            let saved = try await download.save(to: Destination(output, defaultName: defaultName))
-            try report(
-                download.item.cid, saved, files: download.fileCount,
-                bytes: download.byteCount, omissions)
-        } catch  where keepGoing && BlockFault(error) != nil {
+            if updating.dryRun {
+                try await download.planUpdate(of: destination, updating.settings)
+                    .replay { try ChangeLine($0, isCopyNew: false).print(service) }
+            } else if updating.update {
+                deletedCount = try await download.update(destination, updating.settings) {
+                    named.absentLines.isEmpty
+                }
+                if deletedCount == nil {
+                    Console.shared.warn("nothing was deleted, because not every path was saved")
+                }
+            } else {
+                _ = try await download.save(to: destination)
+            }
+        } catch {
+            try download.omissions.replay { try omissions?.add($0) }
+            guard keepGoing, BlockFault(error) != nil else { throw error }
             let cause = CommandOutcome(error).message ?? "\(error)"
             throw CommandOutcome(.partial, "\(content) was not saved: \(cause)")
         }
+        try download.omissions.replay { try omissions?.add($0) }
+        if updating.dryRun { return }
+        try report(
+            download.item.cid, download.savedPath(destination), files: download.fileCount,
+            bytes: download.byteCount, deleted: updating.update ? deletedCount ?? 0 : nil, omissions
+        )
     }
 
     private func getArchive(
@@ -173,15 +205,22 @@ struct GetCommand: AsyncParsableCommand {
     }
 
     private func report(
-        _ cid: CID, _ path: RawArgument, files: Int, bytes: Int, _ omissions: OmissionReport? = nil
+        _ cid: CID, _ path: RawArgument, files: Int, bytes: Int, deleted: Int? = nil,
+        _ omissions: OmissionReport? = nil
     ) throws {
         struct Saved: Encodable {
             var cid, path: String
             var files, bytes: Int
+            var deleted: Int?
         }
-        guard service.isJSON else { return Console.shared.printError("saved \(path)") }
+        guard service.isJSON else {
+            guard let deleted else { return Console.shared.printError("saved \(path)") }
+            return Console.shared.printError(
+                "updated \(path): \(files.counting("file")) saved, \(deleted.counting("path")) deleted"
+            )
+        }
         let saved = try JSONBody.encode(
-            Saved(cid: "\(cid)", path: "\(path)", files: files, bytes: bytes))
+            Saved(cid: "\(cid)", path: "\(path)", files: files, bytes: bytes, deleted: deleted))
         guard let omissions else { return try Console.shared.printLine(saved) }
         try omissions.print(in: saved)
     }

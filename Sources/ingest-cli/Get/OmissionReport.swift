@@ -30,7 +30,7 @@ final class OmissionReport {
     }
 
     /// - Throws: The outcome for exit code 3, if anything was omitted.
-    func finish() throws {
+    func finish(retryFlag: String) throws {
         guard count > 0 else { return }
         let cause =
             hasLocalCause
@@ -38,6 +38,6 @@ final class OmissionReport {
             : "could not be read; once the data is available"
         throw CommandOutcome(
             .partial,
-            "\(count.counting("path")) \(cause), run the command with --resume to add the rest")
+            "\(count.counting("path")) \(cause), run the command with \(retryFlag) to add the rest")
     }
 }

@@ -3,21 +3,27 @@ import FileImport
 import IngestAPI
 import IngestClient
 import Multiformats
+import PosixIO
 
 struct DiffCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "diff",
-        abstract: "List the paths that differ between two roots, or in a draft.",
+        abstract: "List the paths that differ between two roots, in a draft or in a local copy.",
         discussion: """
             Each line starts with + (added), - (removed) or M (modified). Directories end with a \
             slash. Entries are compared by CID, so equal subtrees are not read, and a file that was \
             imported with other CID options counts as modified. With --draft, the only \
             argument is a dataset, and its newest version is compared with that draft.
 
+            With --local, the new tree is a local directory. Its files are compared by content, \
+            whatever options the version was added with, and by the modes and times that the \
+            version stores.
+
             Examples:
               ingest-cli diff photos@6 photos
               ingest-cli diff photos@paper/2025 photos/2025
               ingest-cli diff photos --draft import
+              ingest-cli diff photos@7 --local restored --exit-code
             """)
 
     @Argument(help: "Dataset name or CID of the old tree, with an optional path.")
@@ -29,29 +35,99 @@ struct DiffCommand: AsyncParsableCommand {
     @Option(help: "List the changes in this draft of the dataset.")
     var draft: String?
 
+    @Option(
+        help: ArgumentHelp("Compare with this local directory or file.", valueName: "path"),
+        completion: .file())
+    var local: RawArgument?
+
+    @Flag(
+        name: [.customShort("H"), .long],
+        help: "With --local, also list local entries whose names start with a dot.")
+    var hidden = false
+
+    @Option(
+        name: .long, parsing: .singleValue,
+        help: "With --local, skip entries that match this .gitignore pattern. Repeatable.")
+    var ignore: [RawArgument] = []
+
+    @Option(help: "With --local, a file of .gitignore patterns, one per line.", completion: .file())
+    var ignoreRulesPath: RawArgument?
+
+    @Flag(help: "Exit with code 4 if any path differs.")
+    var exitCode = false
+
     @OptionGroup var rootOptions: RootOptions
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func validate() throws {
-        guard (new == nil) != (draft == nil) else {
-            throw ValidationError("specify two roots, or a dataset name and --draft")
+        guard [new != nil, draft != nil, local != nil].count(where: { $0 }) == 1 else {
+            throw ValidationError(
+                "specify two roots, a dataset name and --draft, or a root and --local")
+        }
+        if local == nil, hidden || !ignore.isEmpty || ignoreRulesPath != nil {
+            throw ValidationError("--hidden, --ignore and --ignore-rules-path require --local")
         }
     }
 
     func run() async throws {
-        guard let new else {
+        var count = 0
+        func show(_ line: ChangeLine) throws {
+            count += 1
+            try line.print(service)
+        }
+        if let local {
+            try await compare(with: local).replay { try show(ChangeLine($0, isCopyNew: true)) }
+        } else if let new {
+            try await compareRoots(new, show)
+        } else {
             let dataset = DatasetAddress(old.description, owner: rootOptions.owner)
-            return try await service.withDatasetClient {
-                try await $0.draftChanges(draft, of: dataset, visit: show)
+            try await service.withDatasetClient {
+                try await $0.draftChanges(draft, of: dataset) { try show(Self.line($0)) }
             }
         }
+        if exitCode, count > 0 { throw CommandOutcome(.verificationFailed, nil) }
+    }
+
+    private func compareRoots(_ new: RawArgument, _ show: (ChangeLine) throws -> Void) async throws
+    {
         try await service.withClient { client in
             let before = try await resolve(old, client)
             let after = try await resolve(new, client)
             // Resolving made both indexes recent, so the service tries them first.
             let blocks = BlockPrefetch(client, in: nil)
-            let diff = TreeDiff(load: { try await blocks.block($0, soon: $1) }, report: show)
-            try await diff.compare(before, after)
+            try await withoutActuallyEscaping(show) { show in
+                let diff = TreeDiff(
+                    load: { try await blocks.block($0, soon: $1) },
+                    report: { try show(Self.line($0)) })
+                try await diff.compare(before, after)
+            }
+        }
+    }
+
+    private func compare(with local: RawArgument) async throws -> CopyDifferences {
+        var rules = IgnoreRules()
+        if let ignoreRulesPath {
+            for warning in try rules.add(file: TypedFile(ignoreRulesPath)) {
+                Console.shared.warn(warning)
+            }
+        }
+        for pattern in ignore { rules.add(line: pattern.bytes) }
+        var settings = Download.Settings()
+        settings.selection = EntrySelection(excluded: rules)
+        settings.recordsHome = Download.Settings.defaultRecordsHome
+        guard let status = try Directory.current.loadStatus(local.bytes, followingLinks: true)
+        else {
+            throw CommandOutcome(.local, "\(local): no such file or directory")
+        }
+        return try await service.withClient { client in
+            let path = try await ContentPath(old, owner: rootOptions.owner, client)
+            let stored = try await Download(
+                path, client, ProgressMeter(), settings, notify: Console.notify)
+            if stored.item.node.isDirectory, status.kind != .directory {
+                throw CommandOutcome(.local, "\(old) is a directory, but \(local) is not")
+            }
+            return try await stored.compare(
+                with: Destination(local, defaultName: path.lastName), includesHidden: hidden)
         }
     }
 
@@ -63,34 +139,16 @@ struct DiffCommand: AsyncParsableCommand {
         return cid
     }
 
-    private func show(_ change: TreeDiff.Change) throws {
-        try show(
-            change.old == nil ? .added : change.new == nil ? .removed : .changed,
+    private static func line(_ change: TreeDiff.Change) -> ChangeLine {
+        ChangeLine(
+            kind: change.old == nil ? .added : change.new == nil ? .removed : .changed,
             path: RawPath(names: change.path).description, isDirectory: change.isDirectory,
             old: change.old?.description, new: change.new?.description)
     }
 
-    private func show(_ change: DraftChangesPage.Change) throws {
-        try show(
-            change.change, path: change.path, isDirectory: change.type == .directory, old: nil,
+    private static func line(_ change: DraftChangesPage.Change) -> ChangeLine {
+        ChangeLine(
+            kind: change.change, path: change.path, isDirectory: change.type == .directory,
             new: change.cid, isAmendment: change.isAmendment == true)
-    }
-
-    private func show(
-        _ kind: DraftChangesPage.Change.Kind, path: String, isDirectory: Bool, old: String?,
-        new: String?, isAmendment: Bool = false
-    ) throws {
-        let (sign, word) =
-            switch kind {
-            case .added: ("+", "added")
-            case .removed: ("-", "removed")
-            case .changed: ("M", "modified")
-            }
-        var fields = ["change": word, "path": path, "type": isDirectory ? "directory" : "file"]
-        fields["old"] = old
-        fields["new"] = new
-        fields["only"] = isAmendment ? "attributes" : nil
-        let suffix = (isDirectory ? "/" : "") + (isAmendment ? " (attributes)" : "")
-        try service.report(fields, as: "\(sign) \(path)\(suffix)")
     }
 }

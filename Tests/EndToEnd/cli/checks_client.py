@@ -225,7 +225,7 @@ def a_download_goes_on_when_the_service_was_away_for_a_moment(bench):
 
     def has_begun(path):
         with contextlib.suppress(FileNotFoundError):
-            return path.stat().st_size > MIB
+            return path.stat().st_blocks * 512 > MIB
 
     command = begin()
     while copy.exists():

@@ -1,6 +1,7 @@
 """ingest-cli resumes downloads, saves what is readable, and names the rest."""
 import contextlib
 import json
+import os
 import signal
 
 from catalog import mark
@@ -37,11 +38,12 @@ def files_in(directory):
 @contextlib.contextmanager
 def stalled_get(client, daemon, folder, *arguments):
     """A download into `folder` that has written 10 MiB and receives no more."""
-    # The proxy can exceed its limit by one read, which must not complete a file of 22 MiB.
-    with MeteredProxy(daemon.api, 22 * MIB - MIB // 4) as proxy:
-        command = client.start('get', *arguments, address=proxy.api.url)
+    # Several streams would share these bytes, and none might complete its range.
+    with MeteredProxy(daemon.api, 35 * MIB) as proxy:
+        command = client.start('get', '--streams', 1, *arguments, address=proxy.api.url)
         try:
-            eventually(lambda: sum(path.stat().st_size for path in files_in(folder).values()) > 10 * MIB, 'no output')
+            eventually(lambda: sum(path.stat().st_blocks * 512 for path in files_in(folder).values()) > 10 * MIB,
+                       'no output')
             yield command
         finally:
             command.process.kill()
@@ -50,7 +52,7 @@ def stalled_get(client, daemon, folder, *arguments):
 
 @mark('ci')
 def a_killed_download_resumes_and_leaves_no_partial_files(bench):
-    sizes = {'a/small': 1000, 'a/medium': 3 * MIB, 'large': 22 * MIB, 'z/last': 1000}
+    sizes = {'a/small': 1000, 'a/medium': 3 * MIB, 'large': 36 * MIB, 'z/last': 1000}
     tree = write_tree(bench.directory / 'tree', {name: random_bytes(name, size) for name, size in sizes.items()})
     with bench.daemon() as daemon:
         client = Client(bench, daemon.api)
@@ -68,11 +70,11 @@ def a_killed_download_resumes_and_leaves_no_partial_files(bench):
                     command.process.send_signal(signal.SIGINT)
                     expect('partial output is kept' in command.end(INTERRUPTED)[1], 'the partial output is not named')
             with max(files_in(folder).values(), key=lambda path: path.stat().st_size).open('r+b') as file:
-                file.seek(-100, 2)
+                file.seek(file.seek(0, os.SEEK_HOLE) - 100)
                 file.write(b'torn write')
             with MeteredProxy(daemon.api) as proxy:
                 client.run('get', '--resume', *words, address=proxy.api.url)
-            expect(proxy.passed < 17 * MIB, '%s: %d bytes were downloaded again', words, proxy.passed)
+            expect(proxy.passed < 31 * MIB, '%s: %d bytes were downloaded again', words, proxy.passed)
             expect_same_tree(source, folder / 'copy')
             expect(list(folder.iterdir()) == [folder / 'copy'], 'partial output remains')
 

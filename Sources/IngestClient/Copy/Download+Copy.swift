@@ -1,0 +1,109 @@
+import FileImport
+import Importer
+import PosixIO
+
+/// What an update does with local entries that the version lacks.
+package struct UpdateSettings: Sendable {
+    package var deletes = false
+    /// Whether dotfiles are deleted too.
+    package var includesHidden = false
+
+    package init(deletes: Bool = false, includesHidden: Bool = false) {
+        self.deletes = deletes
+        self.includesHidden = includesHidden
+    }
+}
+
+extension Download {
+    /// Lists the paths at which a local file or directory differs.
+    package func compare(with local: Destination, includesHidden: Bool) async throws
+        -> CopyDifferences
+    {
+        try await list(local, includesHidden: includesHidden, for: .comparison)
+    }
+
+    /// Lists what `update` would change.
+    package func planUpdate(of destination: Destination, _ update: UpdateSettings) async throws
+        -> CopyDifferences
+    {
+        try await list(
+            destination, includesHidden: update.includesHidden,
+            for: .update(deletes: update.deletes))
+    }
+
+    /// Makes the destination equal to the stored file or directory.
+    ///
+    /// - Parameter mayDelete: Called after everything else is saved.
+    /// - Returns: The number of deleted entries; `nil` if deletion was left out.
+    package func update(
+        _ destination: Destination, _ settings: UpdateSettings, mayDelete: () -> Bool = { true }
+    ) async throws -> Int? {
+        if item.node.isDirectory, destination.existingDirectory == nil {
+            _ = try await save(to: destination)
+            return 0
+        }
+        let traversal = makeTraversal(for: destination)
+        let update = CopyUpdate(
+            makeRestorer(traversal), deletes: settings.deletes,
+            includesHidden: settings.includesHidden)
+        let root =
+            try item.node.isDirectory
+            ? ResumedDirectories(root: destination.parent, stored: item.metadata) : nil
+        var deletedCount: Int?
+        do {
+            try await compare(destination, traversal, update)
+            if !settings.deletes || omissions.isEmpty && mayDelete() {
+                deletedCount = try await update.finish(in: destination.parent)
+            }
+        } catch {
+            root?.abandon(notify: notify)
+            await traversal.records?.save(stamping: destination.parent, streams, isComplete: false)
+            throw error
+        }
+        if root == nil { PartialName.removeAbandoned(in: destination.parent, notify: notify) }
+        try root?.finish()
+        await traversal.records?.save(
+            stamping: destination.parent, streams,
+            isComplete: omissions.isEmpty && traversal.selection.included.isEmpty)
+        return deletedCount
+    }
+
+    private func list(
+        _ local: Destination, includesHidden: Bool, for purpose: DifferenceListing.Purpose
+    ) async throws -> CopyDifferences {
+        let traversal = makeTraversal(for: local)
+        let listing = DifferenceListing(
+            traversal, omissions, includesHidden: includesHidden, for: purpose)
+        if item.node.isDirectory, local.existingDirectory == nil {
+            try local.parent.checkIsFree(local.name)
+            try await listing.listEntries(of: item, at: [], traversal.selection.rootScope)
+            return listing.differences
+        }
+        // The records of files that differ stay, because the copy may be of another version.
+        try await withCleanup {
+            await traversal.records?.save(stamping: local.parent, streams, isComplete: false)
+        } after: {
+            try await compare(local, traversal, listing)
+        }
+        return listing.differences
+    }
+
+    private func compare(
+        _ destination: Destination, _ traversal: TreeTraversal, _ handler: any DifferenceHandler
+    ) async throws {
+        let comparison = TreeComparison(
+            traversal: traversal, omissions: omissions, handler: handler)
+        let isDirectory = item.node.isDirectory
+        let root = CopyDirectory(
+            directory: destination.parent, path: [],
+            scope: isDirectory ? traversal.selection.rootScope : .complete, stored: .none)
+        if isDirectory { return try await comparison.compare(item, with: root) }
+        let link = DirectoryEntry(
+            name: destination.name, cid: item.cid, tsize: UInt64(item.cumulativeByteCount))
+        let choice = traversal.selection.choice(
+            for: link.name, mayBeDirectory: false, in: [], .complete)
+        try await comparison.compare(
+            TreeTraversal.Entry(link: link, path: [link.name], choice: choice), isListed: true,
+            in: root)
+    }
+}

@@ -1,0 +1,142 @@
+import AsyncSupport
+import FileImport
+import Importer
+import Multiformats
+import PosixIO
+
+/// Verified blocks in memory. It saves requests, but may lack any block.
+typealias HeldBlocks = [CID: [UInt8]]
+
+/// The connections, threads and memory that the tasks of one download share (RFC 0044).
+///
+/// A task holds a stream while it downloads, verifies and writes one unit, which bounds the memory.
+/// It never waits for a second stream.
+final class Streams: Sendable {
+    /// The sizes by which a tree is cut into units.
+    struct Sizes: Sendable {
+        /// The longest range of a file. It fills the 16 lanes of AVX-512 with blocks of 1 MiB.
+        var range = 16 << 20
+        /// The largest entry that is downloaded before its type is known.
+        var subtree = 4 << 20
+        /// The entries of a directory that are read from its archive and written together.
+        var batch = 8 << 20
+        /// A directory whose entries are smaller on average is downloaded as one archive.
+        var smallEntry = 256 << 10
+    }
+
+    /// So many small requests count as one stream.
+    private static let smallRequestCount = 4
+    private static let smallRequestByteCount = 1 << 20
+    private static let fileTaskCount = 32
+
+    let meter: ProgressMeter
+    let verifier: BatchVerifier
+    let sizes: Sizes
+    private let supply: any BlockSupply
+    private let keepsGoing: Bool
+    private let count: Int
+    private let available: AsyncSemaphore
+    /// For tasks that may wait for a stream, and for tasks that work for the holder of one.
+    private let requestSlots: TaskSlots
+    private let fileSlots: TaskSlots
+    private let fileCalls: WorkerPool
+
+    /// - Parameter keepsGoing: A corrupt block in an archive fails only the entries that need it.
+    init(
+        _ supply: any BlockSupply, count: Int, keepsGoing: Bool, meter: ProgressMeter,
+        sizes: Sizes = Sizes()
+    ) throws {
+        // A task has a connection, a file and some directories open.
+        let taskLimit = max(0, OpenFileLimit.current - 32) / 24
+        let requestCount = min(taskLimit, count == 1 ? 0 : Self.smallRequestCount * count)
+        let fileCount = min(taskLimit, Self.fileTaskCount)
+        self.supply = supply
+        self.count = count
+        self.keepsGoing = keepsGoing
+        self.meter = meter
+        self.sizes = sizes
+        verifier = try BatchVerifier()
+        available = AsyncSemaphore(limit: Self.smallRequestCount * count)
+        requestSlots = TaskSlots(count: requestCount)
+        fileSlots = TaskSlots(count: fileCount)
+        fileCalls = try WorkerPool(name: "files", threadCount: 1 + requestCount + fileCount)
+    }
+
+    /// Streams of their own for a task that must not wait for the tasks of this download.
+    func sibling() throws -> Streams {
+        try Streams(supply, count: count, keepsGoing: keepsGoing, meter: ProgressMeter())
+    }
+
+    /// Runs blocking file calls on a thread of their own.
+    func onDisk<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws
+        -> Value
+    {
+        try await fileCalls.run(body)
+    }
+
+    /// - Parameter held: Set if the caller works for the holder of a stream.
+    func slots(_ held: HeldBlocks?) -> TaskSlots { held == nil ? requestSlots : fileSlots }
+
+    /// A length of ranges with which all streams complete a file at about the same time.
+    func rangeByteCount(forFileOf byteCount: Int) -> Int {
+        let rangeCount = (max(0, byteCount - 1) / (count * sizes.range) + 1) * count
+        return min(sizes.range, max(sizes.range / 2, byteCount / rangeCount))
+    }
+
+    // MARK: Single blocks
+
+    func block(_ cid: CID, _ held: HeldBlocks?) async throws -> [UInt8] {
+        if let block = held?[cid] ?? cid.identityData { return block }
+        let block = try await supply.block(cid)
+        guard try await verifier.verdicts(for: [.init(cid: cid, bytes: block)]) == [true] else {
+            throw VerificationError.wrongBytes(cid)
+        }
+        return block
+    }
+
+    /// Describes a file or symlink of one dag-pb block without downloading it. This is not verified.
+    func describeLeaf(_ entry: DirectoryEntry) async -> (isSymlink: Bool, byteCount: Int)? {
+        guard entry.tsize <= CARReader.maximumBlockByteCount else { return nil }
+        if let block = entry.cid.identityData { return UnixFSNode.describeLeaf(prefix: block) }
+        return await supply.prefix(of: entry.cid).flatMap(UnixFSNode.describeLeaf)
+    }
+
+    // MARK: Units
+
+    /// Holds a stream, or a part of one for a small unit, while `body` runs.
+    func withStream<Value>(byteCount: Int, _ body: () async throws -> Value) async throws -> Value {
+        let share = byteCount > Self.smallRequestByteCount ? Self.smallRequestCount : 1
+        return try await available.withUnits(share, body)
+    }
+
+    /// Runs `body` with all blocks below a link if they make one unit, and otherwise with `held`.
+    func withSubtree<Value>(
+        _ cid: CID, tsize: UInt64, _ held: HeldBlocks?, _ body: (HeldBlocks?) async throws -> Value
+    ) async throws -> Value {
+        guard held == nil, tsize <= sizes.subtree else { return try await body(held) }
+        return try await withStream(byteCount: Int(tsize)) {
+            guard cid.codec == .dagPB, !cid.isIdentity else {
+                let block = try await block(cid, nil)
+                meter.add(Int(tsize))
+                return try await body([cid: block])
+            }
+            return try await body(load(cid, .subtree, byteCount: Int(tsize)))
+        }
+    }
+
+    /// Downloads an archive, and advances the meter by `byteCount`. The caller holds a stream.
+    func load(_ cid: CID, _ extent: ArchiveExtent, byteCount: Int) async throws -> HeldBlocks {
+        var archive = try await open(cid, extent, byteCount: byteCount)
+        return try await archive.read(byteCount: byteCount)
+    }
+
+    func open(_ cid: CID, _ extent: ArchiveExtent, byteCount: Int) async throws -> UnitReader {
+        // An inlined block has no section, and the service need not know it.
+        reader(
+            cid.isIdentity ? nil : try await supply.openArchive(cid, extent, byteCount: byteCount))
+    }
+
+    func reader(_ sections: (any SectionStream)?) -> UnitReader {
+        UnitReader(sections, verifier: verifier, meter: meter, dropsCorruptBlocks: keepsGoing)
+    }
+}
