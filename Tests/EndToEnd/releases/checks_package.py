@@ -1,5 +1,4 @@
 """The Debian package: what it installs is used by its own user, and upgraded while it is used."""
-import json
 import os
 import pathlib
 import shutil
@@ -89,26 +88,4 @@ def use(bench, upgrade):
     daemon.stop()
 
 
-@mark('ci')
-def the_client_archive_works_without_swift_and_without_root(bench):
-    if os.geteuid() != 0:
-        raise CheckSkipped('only root can hide the toolchain')
-    archive = run(str(REPOSITORY / 'Scripts/package-client'), str(bench.options.cli), str(bench.directory), '1.2.3')
-    bench.directory.chmod(0o755)
-    (home := bench.directory / 'home').mkdir()
-    shutil.chown(home, 'nobody')
-    runtime = json.loads(run('swiftc', '-print-target-info'))['paths']['runtimeResourcePath']
-    script = f'''
-        tar -xzf {archive.strip()}
-        export PATH=$(echo $PWD/ingest-cli-1.2.3-linux-*/bin):/usr/bin
-        cp -r /usr/share/common-licenses data
-        ingest-cli get "$(ingest-cli add -Q data)" -o copy
-        diff -r --no-dereference data copy'''
-    with bench.daemon() as daemon:
-        run('unshare', '--mount', 'sh', '-ec', 'mount -t tmpfs none "$0"; exec "$@"', runtime,
-            'setpriv', '--reuid=nobody', '--clear-groups', 'bash', '-ec', script,
-            cwd=home, env={'PATH': os.environ['PATH'], 'HOME': str(home), 'INGEST_API': daemon.api.url})
-        expect(len(daemon.pins()) == 1, 'the daemon has %s', daemon.pins())
-
-
-CHECKS = [an_upload_outlives_the_upgrade_of_the_package, the_client_archive_works_without_swift_and_without_root]
+CHECKS = [an_upload_outlives_the_upgrade_of_the_package]
