@@ -118,6 +118,7 @@ private final class FrameWriter {
         if !payload.isEmpty { try flush() }
         try flush()
         try file.writeAll(cache.frameHead(root.bytes) + root.bytes, at: 0)
+        try file.checkClose()
         try FileSystem.rename(file.path, to: path)
     }
 }

@@ -139,6 +139,15 @@ package final class FileDescriptor: Sendable {
         }
     }
 
+    /// Reports the errors that a network file system reports only when a file is closed.
+    ///
+    /// Linux flushes a file whenever one of its descriptors is closed. Closing a duplicate keeps this
+    /// one and its lock valid.
+    package func checkClose() throws(IOError) {
+        let copy = fcntl(number, F_DUPFD_CLOEXEC, 0)
+        guard copy >= 0, Glibc.close(copy) == 0 else { throw IOError.current("close", path) }
+    }
+
     /// Whether reads and writes go past the page cache.
     package var isDirect: Bool { fcntl(number, F_GETFL) & cshims_o_direct() != 0 }
 

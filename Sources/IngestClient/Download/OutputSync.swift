@@ -48,13 +48,4 @@ extension FileDescriptor {
             guard [EINVAL, EOPNOTSUPP, ENOSYS].contains(error.code) else { throw error }
         }
     }
-
-    /// Reports the errors that a network file system reports only when a file is closed.
-    ///
-    /// Linux flushes a file whenever one of its descriptors is closed. Closing a duplicate keeps this
-    /// one and its lock valid.
-    func checkClose() throws(IOError) {
-        let copy = fcntl(number, F_DUPFD_CLOEXEC, 0)
-        guard copy >= 0, Glibc.close(copy) == 0 else { throw IOError.current("close", path) }
-    }
 }
