@@ -24,7 +24,8 @@ final class InitCommandTests {
         #expect(loaded.port == 8443)
         #expect(loaded.certificate != nil)
         let admin = try AccessTokens(path: directory + "/admin.token")
-        #expect(loaded.tokens?.file.content == admin.file.content)
+        #expect(loaded.tokens?.file.content.map(\.digest) == admin.file.content.map(\.digest))
+        #expect(loaded.tokens?.file.content.map(\.name) == ["admin"])
     }
 
     @Test(arguments: ["", "https://host", "0.0.0.0", "host:99999", "a b", "user@host"])

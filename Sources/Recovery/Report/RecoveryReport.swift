@@ -184,8 +184,8 @@ struct RecoveryReport {
         return owners.filter { state.owner($0)?.name.isEmpty ?? true }.sorted().map { owner in
             let id = TerminalText.escaped(owner)
             return
-                "warning: owner \(id) has datasets but no name; if its token is lost, as admin.token "
-                + "is after `init --adopt`, run `ingest-cli dataset transfer NAME NEW-OWNER --owner \(id)` "
+                "warning: owner \(id) has datasets but no name; if its token is lost, "
+                + "run `ingest-cli dataset transfer NAME NEW-OWNER --owner \(id)` "
                 + "for each before adding to it"
         }
     }

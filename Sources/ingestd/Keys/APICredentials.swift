@@ -100,7 +100,8 @@ struct APICredentials {
         var contents: [(File, String)] = [
             (.authority, try authorities.map { try $0.pem }.joined(separator: "\n")),
             (.certificate, issued.certificatePEM), (.key, issued.keyPEM),
-            (.tokens, token + " admin"), (.adminToken, token),
+            // With an owner, a replacement of the token keeps its datasets.
+            (.tokens, token + " admin owner=admin"), (.adminToken, token),
         ]
         if keyring == nil { contents.append((.authoritySecret, secrets[0].text)) }
         for (file, text) in contents {
