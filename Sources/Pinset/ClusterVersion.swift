@@ -13,7 +13,7 @@ extension Command {
     package var requiredVersion: Int {
         switch self {
         case .activateVersion(let version, _): max(2, version)
-        case .lease(.join): 7
+        case .lease(.join), .setRotation: 7
         case .lease: 6
         case .restoreDates, .disk, .setMaintenance, .expireMaintenance, .setDemoted: 4
         case .commitUpload(_, let commit) where commit.attributes != nil: 4

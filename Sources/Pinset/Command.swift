@@ -23,6 +23,8 @@ package enum Command: Equatable, Sendable {
     case expireMaintenance(PeerID, until: LogTime)
     /// Excludes a member from voting, or allows it again.
     case setDemoted(PeerID, Bool)
+    /// Records a member's step in a rotation of the cluster secret, or with `nil` its end.
+    case setRotation(PeerID, RotationState?)
 
     /// Adds, changes or removes a disk of a member.
     indirect case disk(DiskCommand)

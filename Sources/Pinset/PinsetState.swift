@@ -157,6 +157,7 @@ package struct PinsetState: Sendable {
             case .expireMaintenance(let peer, let end):
                 return try expireMaintenance(peer, until: end)
             case .setDemoted(let peer, let isDemoted): return try setDemoted(peer, isDemoted)
+            case .setRotation(let peer, let rotation): return try setRotation(peer, rotation)
             case .forgetPeer(let peer, let acceptingLoss):
                 return try forgetPeer(peer, acceptingLoss: acceptingLoss)
             case .openUpload(let id, let options): return try openUpload(id, options)

@@ -41,11 +41,14 @@ struct Daemon: Sendable {
     private let workers: [any BackgroundWorker]
     private let maintain: DiskMaintenance
     private let keeper: KeyKeeper
+    private let names: HolderNames
 
     /// - Parameter replacesStorage: What this peer had is lost; it goes on with an empty disk.
     init(
-        configuration: DaemonConfiguration, replacesStorage: Bool, log: Logger
+        configuration: DaemonConfiguration, replacesStorage: Bool, log: Logger,
+        names: HolderNames = HolderNames()
     ) async throws {
+        self.names = names
         self.configuration = configuration
         self.log = log
         let directory = configuration.dataDirectory
@@ -232,6 +235,8 @@ struct Daemon: Sendable {
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await api.uploads.sweep() }
             group.addTask { try await peer.workers.run(workers) }
+            group.addTask { try await names.follow(peer.driver) }
+            group.addTask { try await keeper.recordRotation(of: peer.id, in: peer.driver, log) }
             if let etcd = cluster?.managed {
                 group.addTask { try await etcd.steer(by: peer.driver) }
             }

@@ -100,7 +100,9 @@ struct RunCommand: AsyncParsableCommand {
             if let piped { try settings.configuration(piped) } else { try await settings.load() }
         MemoryBudget.current = configuration.memory
         ProcessTuning.tuneAllocator(for: configuration.memory)
-        let log = Logger.daemon(configuration.logLevel, isJSON: configuration.logsJSON)
+        let names = HolderNames()
+        let log = Logger.daemon(
+            configuration.logLevel, isJSON: configuration.logsJSON, names: names)
         if let warning = BuildKind.warning { log.notice("\(warning)") }
         for warning in configuration.warnings { log.warning("\(warning)") }
         let removal = RemovalMarker(in: configuration.dataDirectory)
@@ -110,7 +112,8 @@ struct RunCommand: AsyncParsableCommand {
         }
         do {
             try await Daemon(
-                configuration: configuration, replacesStorage: replaceStorage, log: log
+                configuration: configuration, replacesStorage: replaceStorage, log: log,
+                names: names
             ).run()
         } catch let error as PeerRemoved {
             log.notice("\(error)")

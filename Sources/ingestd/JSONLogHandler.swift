@@ -4,11 +4,12 @@ import Logging
 
 extension Logger {
     /// The log of the daemon: standard error, one line an event.
-    static func daemon(_ level: Level, isJSON: Bool) -> Logger {
+    static func daemon(_ level: Level, isJSON: Bool, names: HolderNames? = nil) -> Logger {
         var log = Logger(label: "ingestd") {
             isJSON
-                ? SanitizingLogHandler(JSONLogHandler(), escapesText: false)
-                : SanitizingLogHandler(StreamLogHandler.standardError(label: $0), escapesText: true)
+                ? SanitizingLogHandler(JSONLogHandler(), escapesText: false, names: names)
+                : SanitizingLogHandler(
+                    StreamLogHandler.standardError(label: $0), escapesText: true, names: names)
         }
         log.logLevel = level
         return log

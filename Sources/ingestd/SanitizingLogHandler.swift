@@ -8,9 +8,11 @@ struct SanitizingLogHandler: LogHandler {
     var metadataProvider: Logger.MetadataProvider?
     private let output: any LogHandler
     private let escapesText: Bool
+    private let names: HolderNames?
 
     /// - Parameter escapesText: False if `output` has its own escaping, as JSON does.
-    init(_ output: any LogHandler, escapesText: Bool) {
+    init(_ output: any LogHandler, escapesText: Bool, names: HolderNames? = nil) {
+        self.names = names
         self.output = output
         self.escapesText = escapesText
     }
@@ -24,6 +26,7 @@ struct SanitizingLogHandler: LogHandler {
         var fields = metadata.merging(metadataProvider?.get() ?? [:]) { $1 }
         fields.merge(event.metadata ?? [:]) { $1 }
         if let error = event.error { fields["error"] = "\(error)" }
+        if let names { fields = names.adding(to: fields) }
         var event = event
         event.error = nil
         event.message = "\(sanitized(event.message.description))"

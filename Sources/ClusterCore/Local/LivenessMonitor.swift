@@ -164,8 +164,7 @@ package final class LivenessMonitor: Sendable {
             try await driver.appendPersistently(
                 .setPeerStatus(peer, .down(since: since)),
                 if: LeaseCondition(peer: peer, lease: 0), logger: log)
-            let name = try await driver.read { $0.peer(peer)?.name ?? "" }
-            log.warning("peer is down", metadata: ["peer": "\(peer)", "name": "\(name)"])
+            log.warning("peer is down", metadata: ["peer": "\(peer)"])
         } catch LogError.refused(_, .leaseChanged) {
             log.info("peer has returned before it was marked down", metadata: ["peer": "\(peer)"])
         }

@@ -83,7 +83,7 @@ extension Command {
         switch self {
         case .disk(.markDamaged): false
         case .joinPeer, .setPeerStatus, .drainPeer, .undrainPeer, .forgetPeer, .setMaintenance,
-            .expireMaintenance, .setDemoted, .disk:
+            .expireMaintenance, .setDemoted, .setRotation, .disk:
             true
         default: false
         }

@@ -95,6 +95,9 @@ extension PinsetState {
             case let kind?: add("offline", ["fault": .text(kind.rawValue)])
             }
         }
+        for step in RotationState.steps(from: old.rotation, to: new.rotation) {
+            add("secret-\(step.verb)", ["fingerprint": .text(step.secret)])
+        }
         let settings = new.audited.changes(from: old.audited)
         if !settings.isEmpty { add("update", settings) }
         return changes

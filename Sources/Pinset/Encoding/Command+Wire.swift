@@ -21,6 +21,7 @@ extension Command {
         case setMaintenance = 8
         case expireMaintenance = 9
         case setDemoted = 10
+        case setRotation = 11
         case openUpload = 16
         case reserveShard = 17
         case extendReservation = 18
@@ -120,6 +121,8 @@ extension Command {
         case .expireMaintenance:
             self = .expireMaintenance(try fields.take("peer"), until: try fields.take("until"))
         case .setDemoted: self = .setDemoted(try fields.take("peer"), try fields.take("demoted"))
+        case .setRotation:
+            self = .setRotation(try fields.take("peer"), try fields.takeOptional("rotation"))
         case .lease: self = .lease(try fields.take("command"))
         case .disk: self = .disk(try fields.take("command"))
         case .catalog: self = .catalog(try fields.take("command"))
@@ -258,6 +261,10 @@ extension Command {
             number = .setDemoted
             fields.put("peer", peer)
             fields.put("demoted", isDemoted)
+        case .setRotation(let peer, let rotation):
+            number = .setRotation
+            fields.put("peer", peer)
+            fields.put("rotation", optional: rotation)
         case .lease(let command):
             number = .lease
             fields.put("command", command)

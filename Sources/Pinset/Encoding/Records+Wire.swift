@@ -22,6 +22,7 @@ extension PeerRecord {
         fields.put("failureDomain", optional: failureDomain)
         fields.put("maintenanceEnd", optional: maintenanceEnd)
         fields.put("demoted", flag: isDemoted)
+        fields.put("rotation", optional: rotation)
         return fields.wire
     }
 
@@ -45,6 +46,7 @@ extension PeerRecord {
         failureDomain = try fields.takeOptional("failureDomain")
         maintenanceEnd = try fields.takeOptional("maintenanceEnd")
         isDemoted = try fields.takeOptional("demoted") == true
+        rotation = try fields.takeOptional("rotation")
         try fields.finish()
     }
 }

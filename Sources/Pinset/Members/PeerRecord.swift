@@ -53,6 +53,7 @@ package struct PeerRecord: Equatable, Sendable {
     package var maintenanceEnd: LogTime?
     /// The member is excluded from voting.
     package var isDemoted = false
+    package var rotation: RotationState?
     /// `nil` for a member.
     package var disk: DiskAttachment?
     /// False for a member whose data directory holds no shards.

@@ -1,7 +1,9 @@
 import Foundation
 import Logging
+import Multiformats
 import PeerRuntime
 import PeerTransport
+import Pinset
 import PosixIO
 import Synchronization
 
@@ -62,6 +64,25 @@ final class KeyKeeper: Sendable {
         }
     }
 
+    /// Records this peer's step in a rotation for the audit trail, once the cluster supports that.
+    func recordRotation(of peer: PeerID, in driver: any ReplicatedState, _ log: Logger) async throws
+    {
+        guard let keyring = configuration.cluster?.secret else { return }
+        let rotation = RotationState(keyring)
+        let command = Command.setRotation(peer, rotation)
+        while true {
+            let (recorded, version) = try await driver.read {
+                ($0.peer(peer)?.rotation, $0.clusterVersion)
+            }
+            if recorded == rotation { return }
+            if version >= command.requiredVersion {
+                _ = try await driver.appendPersistently(command, logger: log)
+                return
+            }
+            try await Task.sleep(for: Self.interval)
+        }
+    }
+
     private func renewIfDue(_ log: Logger) throws {
         guard
             try loadCertificate()?.renewIfDue(keyring: configuration.cluster?.secret, at: Date())
@@ -81,6 +102,17 @@ final class KeyKeeper: Sendable {
             try body()
         } catch {
             log.error("cannot renew the API certificate", metadata: ["error": "\(error)"])
+        }
+    }
+}
+
+extension RotationState {
+    fileprivate init?(_ keyring: ClusterKeyring) {
+        let current = keyring.current.fingerprint
+        switch keyring.other {
+        case nil: return nil
+        case .next(let next): self.init(old: current, new: next.fingerprint, usesNew: false)
+        case .previous(let old): self.init(old: old.fingerprint, new: current, usesNew: true)
         }
     }
 }
