@@ -20,6 +20,8 @@ class Bench:
         self.random = random.Random(options.seed)
         # Shown beside the outcome.
         self.note = ''
+        # Closed after the check.
+        self.resources = contextlib.ExitStack()
         self._daemons = []
 
     def scaled(self, complete, *, reduced):
@@ -56,6 +58,7 @@ class Bench:
             (folder / f'{daemon.directory.name}.log').write_text(''.join(daemon.log))
 
     def end(self):
+        self.resources.close()
         for daemon in self._daemons:
             daemon.discard()
 

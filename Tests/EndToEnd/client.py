@@ -4,6 +4,7 @@ import re
 import subprocess
 
 from daemon import CheckSkipped, end_of, expect
+from nginx import behind_recipe
 
 # Exit statuses.
 DONE, LOCAL, REFUSED, PARTIAL, VERIFICATION_FAILED, NO_SPACE, CHANGED, INTERRUPTED = 0, 1, 2, 3, 4, 5, 6, 130
@@ -12,6 +13,8 @@ DONE, LOCAL, REFUSED, PARTIAL, VERIFICATION_FAILED, NO_SPACE, CHANGED, INTERRUPT
 class Client:
     def __init__(self, bench, api):
         self.program, self.address = bench.options.cli, api.url
+        if os.environ.get('CLIENT_NGINX') and not api.tls:
+            self.address = behind_recipe(bench, api)
         # Uploads that are open are remembered there.
         self._state = bench.directory / 'state'
         self._variables = {'XDG_STATE_HOME': str(self._state), 'XDG_CACHE_HOME': str(bench.directory / 'cache')}

@@ -5,19 +5,31 @@ import shutil
 import subprocess
 
 from daemon import CheckSkipped, eventually, expect
+from manual import examples
 from ports import free_port
 from wire import API, WireError
 
 PREFIX = '/storage/ingest'
 
 
-@contextlib.contextmanager
 def nginx(bench, daemon, directives=''):
     """Yields a client of a proxy that serves the daemon both at / and at PREFIX."""
+    return _proxy(bench, daemon.api, directives)
+
+
+def behind_recipe(bench, api):
+    """The address of `api` behind the manual's recipe, until the end of the check."""
+    recipe, = examples('docs/guides/uploading.md', 'Reverse proxy', ['nginx'])
+    proxy = bench.resources.enter_context(_proxy(bench, api, recipe.replace('http://127.0.0.1:9094', api.url)))
+    return proxy.url + '/ingest'
+
+
+@contextlib.contextmanager
+def _proxy(bench, target, directives):
     program = shutil.which('nginx', path=os.environ['PATH'] + ':/usr/sbin')
     if not program:
         raise CheckSkipped('nginx is not installed; run Scripts/prerequisites nginx-light')
-    api = API('127.0.0.1', free_port(), daemon.headers)
+    api = API('127.0.0.1', free_port(), target.headers)
     directory = bench.directory / f'nginx-{api.port}'
     directory.mkdir()
     paths = ' '.join(f'{kind}_temp_path {kind};' for kind in ('client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'))
@@ -29,8 +41,8 @@ def nginx(bench, daemon, directives=''):
             server {{
                 listen 127.0.0.1:{api.port};
                 client_max_body_size 0; {directives}
-                location / {{ proxy_pass {daemon.api.url}; }}
-                location {PREFIX}/ {{ proxy_pass {daemon.api.url}/; }}
+                location / {{ proxy_pass {target.url}; }}
+                location {PREFIX}/ {{ proxy_pass {target.url}/; }}
             }}
         }}""")
 
@@ -38,7 +50,8 @@ def nginx(bench, daemon, directives=''):
         if process.poll() is not None:
             expect(False, 'nginx exited: %s', (directory / 'error.log').read_text())
         try:
-            return api.get('/readyz').status == 200
+            api.connect().close()
+            return True
         except WireError:
             return False
 

@@ -138,7 +138,8 @@ def _run(bench, program):
     grace = generator.choice(['2s', '5m'])
     with Source({}) as bucket, Installation(bench, bucket, grace, program) as installation:
         lifetime = Lifetime(bench, installation, bucket, generator)
-        with lifetime.sequence.reporting(f'grace period {grace}'):
+        sequence, endpoints = lifetime.sequence, installation.balanced or installation.endpoints.values()
+        with sequence.reporting(f'grace period {grace}'), sequence.comparison.service.through(endpoints):
             lifetime.begin()
             if program != bench.options.daemon:
                 lifetime.upgrade()

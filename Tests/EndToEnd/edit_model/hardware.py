@@ -37,7 +37,7 @@ class Hardware:
     @contextlib.contextmanager
     def degraded(self):
         endpoints = [self._installation.endpoints[server] for server in self._installation.running]
-        with self._service.through(endpoints, is_disrupted=True):
+        with self._service.through(self._installation.balanced or endpoints, is_disrupted=True):
             yield
 
     def kill_during_background_jobs(self, dataset):

@@ -1,11 +1,13 @@
 """A small reference installation: three servers of three disks, 4+2, TLS, tokens, a short log and short timers."""
 import contextlib
+import os
 
 from cluster import expect_in_time
 from datasets.checks_model import SETTINGS
 from disks.secure_servers import SecureServers
 from edit_model.faults import start_all
 from imports import sources
+from operations.balancer import Balanced
 
 KEPT_COMMANDS = 20
 SERVER_SETTINGS = {name: value for name, value in SETTINGS.items() if name != 'INGESTD_CLUSTER_COPIES'} | {
@@ -21,6 +23,8 @@ class Installation(SecureServers):
         self.share.mkdir()
         settings = SERVER_SETTINGS | sources.settings(bench, bucket.url, 's3://b/', f'file://{self.share}/')
         super().__init__(bench, settings | {'INGESTD_CLUSTER_GRACE_PERIOD': grace_period}, program)
+        # The endpoints of the load balancer, if clients use it.
+        self.balanced = bench.resources.enter_context(Balanced(self)) if os.environ.get('LIFETIME_BALANCER') else None
 
     def fail_disk(self, disk):
         """Unmounts it, and returns its ID once every server has noticed."""

@@ -1,23 +1,29 @@
 """The manual's proxies, as it prints them, during routine work."""
+
+import re
+
+from calls import bearer
 from catalog import mark
 from client import Client
 from cluster import MIB
 from daemon import eventually, expect
 from disks.secure_servers import SecureServers
+from edit_model.faults import start_all
 from forms import random_bytes
-from manual import examples
-from nginx import nginx
-from operations.balancer import balancer
+from nginx import behind_recipe
+from operations.balancer import Balanced
+from operations.checks_rotation import Writes, repeating
 from operations.rotation import Rotation
 from wire import API
+
+WARNING, ABSENCE = re.compile(r'^\S+ (warning|error|critical) '), 'peer is down'
 
 
 @mark('ci')
 def the_nginx_recipe_keeps_the_slash_in_a_name(bench):
-    recipe, = examples('docs/guides/uploading.md', 'Reverse proxy', ['nginx'])
     (source := bench.directory / 'file').write_bytes(random_bytes('recipe', 17 * MIB))
-    with bench.daemon() as daemon, nginx(bench, daemon, recipe.replace('http://127.0.0.1:9094', daemon.api.url)) as api:
-        client, address = Client(bench, daemon.api), api.url + '/ingest'
+    with bench.daemon() as daemon:
+        client, address = Client(bench, daemon.api), behind_recipe(bench, daemon.api)
         client.run('add', '--name', 'lab/raw', source, address=address)
         client.run('get', 'lab/raw@latest', '-o', copy := bench.directory / 'copy', address=address)
         expect(copy.read_bytes() == source.read_bytes(), 'the download differs')
@@ -27,19 +33,61 @@ def the_nginx_recipe_keeps_the_slash_in_a_name(bench):
 
 
 @mark('full')
-def an_add_through_the_load_balancer_outlasts_a_rotation(bench):
-    (source := bench.directory / 'file').write_bytes(random_bytes('rotation', 32 * MIB))
-    with SecureServers(bench) as cluster:
-        ports = [(server.port, endpoint.s3.api.port) for server, endpoint in cluster.endpoints.items()]
-        with balancer(bench, ports, tls=cluster.peers[0].tls) as (port, _):
-            client = cluster.client()
-            client.address = f'https://127.0.0.1:{port}'
-            add = client.start('add', '--name', 'slow', '--limit-upload', '200kB', source)
-            eventually(lambda: cluster.peers[0].api.get_lines('/uploads'), 'the upload does not start')
+def transfers_through_the_load_balancer_outlast_a_rotation(bench):
+    """A rotation restarts each server three times."""
+    (source := bench.directory / 'file').write_bytes(content := random_bytes('rotation', 32 * MIB))
+    with SecureServers(bench) as cluster, Balanced(cluster) as balanced:
+        client, writes = Client(bench, next(iter(balanced)).api), Writes(bench, cluster, balanced)
+        client.add('--name', 'stored', source)
+        add = client.start('add', '--name', 'slow', '--limit-upload', '200kB', source)
+        eventually(lambda: cluster.peers[0].api.get_lines('/uploads'), 'the upload does not start')
+
+        def download():
+            client.run('get', 'stored', '-o', copy := bench.directory / 'copy')
+            expect(copy.read_bytes() == content, 'the download differs')
+            copy.unlink()
+
+        with writes.continuing(), repeating(download):
             Rotation(cluster).rotate()
-            output = b''.join(add.process.communicate()).decode()
-            expect(add.process.returncode == 0, 'the add has failed: %s', output)
-            cluster.peers[0].expect_reads('slow', source.read_bytes())
+        add.end()
+        cluster.peers[0].expect_reads('slow', content)
+        writes.expect_stored()
+
+
+@mark('ci')
+def a_healthy_cluster_logs_no_warning(bench):
+    (source := bench.directory / 'file').write_bytes(random_bytes('quiet', 4 * MIB))
+    with SecureServers(bench) as cluster, Balanced(cluster) as balanced:
+        restarted, *others = cluster.peers
+        starts = {server: len(server.log) for server in cluster.peers}
+        client = Client(bench, next(iter(balanced)).api)
+        client.add('--name', 'before', source)
+        cluster.client().run('scrub', '--start', '--wait')
+        client.run('peers', 'safe-to-stop', restarted.name)
+        restarted.stop()
+        eventually(lambda: any(ABSENCE in line for server in others for line in server.log), 'no peer notices')
+        start_all(cluster)
+        client.add('--name', 'after', '--chunker', 'size-4096', source)
+        lines = [line for server in cluster.peers for line in server.log[starts[server] :] if WARNING.search(line)]
+        absences = [line for line in lines if ABSENCE in line]
+        expect(lines == absences, 'the daemons have logged:\n%s', ''.join(lines))
+        expect(all(f'peer_name={restarted.name}' in line for line in absences), 'a peer has no name: %s', absences)
+
+
+@mark('ci')
+def a_new_admin_token_keeps_the_datasets(bench):
+    (source := bench.directory / 'file').write_text('one')
+    with SecureServers(bench) as cluster:
+        server = cluster.peers[0]
+        old, new = (server.directory / 'admin.token').read_text().strip(), 'the-replacement-of-the-admin-token'
+        Client(bench, API('127.0.0.1', server.port, bearer(old), server.tls)).add('--name', 'photos', source)
+        (tokens := server.directory / 'api.tokens').write_text(tokens.read_text().replace(old, new))
+        api = API('127.0.0.1', server.port, bearer(new), server.tls)
+        eventually(lambda: api.get('/catalog').status == 200, 'the new token is refused')
+        source.write_text('two')
+        Client(bench, api).add('--name', 'photos', source)
+        found = [(dataset['name'], dataset['versions']) for dataset in api.get_lines('/catalog')]
+        expect(found == [('photos', 2)], 'the datasets are %s', found)
 
 
 @mark('full')
@@ -55,5 +103,9 @@ def only_the_probe_for_writes_fails_without_quorum(bench):
 
 
 CHECKS = [
-    the_nginx_recipe_keeps_the_slash_in_a_name, an_add_through_the_load_balancer_outlasts_a_rotation,
-    only_the_probe_for_writes_fails_without_quorum]
+    the_nginx_recipe_keeps_the_slash_in_a_name,
+    transfers_through_the_load_balancer_outlast_a_rotation,
+    a_healthy_cluster_logs_no_warning,
+    a_new_admin_token_keeps_the_datasets,
+    only_the_probe_for_writes_fails_without_quorum,
+]

@@ -26,41 +26,46 @@ from standing import DISK_FAULTS, expects_errors
 from trees import synchronize
 
 
+@contextlib.contextmanager
+def repeating(action):
+    stop, failures = threading.Event(), []
+
+    def repeat():
+        try:
+            while not stop.wait(0.5):
+                action()
+        except Exception as failure:
+            failures.append(failure)
+
+    (thread := threading.Thread(target=repeat)).start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
+    expect(not failures, 'a transfer failed: %s', failures)
+
+
 class Writes:
     """Uploads with a list of addresses and S3 writes with retries, and what they have stored."""
 
-    def __init__(self, bench, cluster):
+    def __init__(self, bench, cluster, endpoints=None):
+        self._endpoints = endpoints or cluster.endpoints.values()
         self._cluster, self._source, self._numbers = cluster, bench.directory / 'source', itertools.count()
-        self._service, self._stored = Service(bench, cluster.endpoints.values()), {}
+        self._service, self._stored = Service(bench, self._endpoints), {}
         self._service.is_disrupted = True
         self._service.s3_write(S3Client.request, 'PUT', 'bucket')
 
     def write(self):
         name, client = f'f{next(self._numbers)}', self._cluster.client()
         content = random_bytes(name, 300_000)
-        client.address = ','.join(endpoint.api.url for endpoint in self._cluster.endpoints.values())
+        client.address = ','.join(endpoint.api.url for endpoint in self._endpoints)
         client.run('put', synchronize(self._source, {name: content}) / name, 'uploads/')
         self._service.s3_write(S3Client.request, 'PUT', f'bucket/{name}', body=content)
         self._stored[name] = content
 
-    @contextlib.contextmanager
     def continuing(self):
-        stop, failures = threading.Event(), []
-
-        def repeat():
-            try:
-                while not stop.wait(0.5):
-                    self.write()
-            except Exception as failure:
-                failures.append(failure)
-
-        (thread := threading.Thread(target=repeat)).start()
-        try:
-            yield
-        finally:
-            stop.set()
-            thread.join()
-        expect(not failures, 'a write failed: %s', failures)
+        return repeating(self.write)
 
     def expect_stored(self):
         for server in self._cluster.running:
@@ -201,6 +206,9 @@ def mistakes_in_a_rotation_are_reversible(bench):
         expect(not list(first.directory.glob('api-ca-*.crt')), 'the file of the old CA stays')
         writes.write()
         writes.expect_stored()
+        entries = [entry for entry in third.api.get_lines('/audit?action=peer') if 'secret' in entry['action']]
+        steps = [entry['action'] for entry in entries if entry['details']['name'] == third.name]
+        expect(sorted(steps) == ['peer.secret-add', 'peer.secret-drop', 'peer.secret-use'], 'audited: %s', entries)
 
 
 @expects_errors(DISK_FAULTS)
