@@ -1,4 +1,5 @@
 """Checks the history of one key against a register, by Wing and Gong's search with Lowe's memoization."""
+
 import collections
 import dataclasses
 import math
@@ -40,7 +41,8 @@ class Operation:
         condition = '' if self.expected is ANY else f' if {self.expected}'
         return (
             f'{self.start:8.2f} {self.returned:8.2f} (until {self.end:.2f}) {self.tag} {self.kind} {self.value}'
-            f'{condition}: {self.outcome} {self.detail}')
+            f'{condition}: {self.outcome} {self.detail}'
+        )
 
 
 def find_violation(history):
@@ -60,13 +62,17 @@ def find_violation(history):
             return None
         furthest, due = max(furthest, first), required[first].end
         ready = {
-            number: op for number, op in enumerate(required[first:], first)
-            if op.start <= due and not done >> number & 1}
+            number: op
+            for number, op in enumerate(required[first:], first)
+            if op.start <= due and not done >> number & 1
+        }
         # An optional write cannot follow an operation that began after its end.
         available = [op for op in optional if op not in used and op.start <= due and op.end >= now]
         expiry = available[0].end if available else math.inf
         # A possible operation that changes nothing loses no order if it goes first.
-        reads = [number for number, op in ready.items() if op.kind != 'write' and op.start <= expiry and op.apply(state)]
+        reads = [
+            number for number, op in ready.items() if op.kind != 'write' and op.start <= expiry and op.apply(state)
+        ]
         if not reads:
             for op in _enabling_writes(available, ready.values(), state):
                 stack.append((done, used | {op}, op.value, max(now, op.start)))
@@ -82,7 +88,9 @@ def _optional_writes(history):
     seen |= {op.expected for op in history} | {None}
     writes = [
         op if op.value in seen else dataclasses.replace(op, value=UNSEEN)
-        for op in history if op.outcome == UNKNOWN and op.kind == 'write']
+        for op in history
+        if op.outcome == UNKNOWN and op.kind == 'write'
+    ]
     return sorted(writes, key=lambda op: op.end)
 
 

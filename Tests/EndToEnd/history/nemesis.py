@@ -145,6 +145,9 @@ class Nemesis:
 
         def silent_nodes():
             nodes = [node for node, count in counts().items() if count == before[node]]
+            if not nodes:
+                # The peers have changed their choice of a target since.
+                before.update(counts())
             return nodes if len(nodes) == 1 else None
         target, = eventually(silent_nodes, 'writes are not forwarded')
         with target.peer.stranding_requests():
