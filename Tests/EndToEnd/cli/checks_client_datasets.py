@@ -29,7 +29,7 @@ def datasets_with_equal_content_are_independent(bench):
         client = Client(bench, daemon.api)
         first = client.add('--name', 'production', write(tree, {'f': b'one'}))
         client.add('--name', 'production', '--metadata', 'team=north', write(tree, {'f': b'two'}))
-        before = documents(client, 'dataset', 'show', 'production')[0]
+        [before] = documents(client, 'dataset', 'ls')
         client.add('--name', 'staging', tree)
         heading = client.run('status', 'production')[0].splitlines()[0]
         expect(heading.endswith(' production'), 'the status is that of another dataset: %s', heading)

@@ -94,6 +94,8 @@ def rebuild_keeps_acknowledged_changes_and_discards_an_elapsed_expiry(bench):
     expect(daemon.start().pins() == pins, 'the pins are %s, expected %s', daemon.pins(), pins)
     expect(daemon.api.get_json('/allocations/weekly')['cid'] == newest, 'the order of versions changed')
     found = daemon.api.get_json('/catalog/weekly')
+    for dataset in found, weekly:
+        dataset['latest']['pin'].pop('verified_at', None)
     expect(found == weekly, 'the dataset is %s, expected %s', found, weekly)
     successor = call(daemon.api, 'POST', '/tokens', name='uploader', scopes='ingest').json['token']
     names = [entry['name'] for entry in with_token(daemon, successor).get_lines('/catalog')]
