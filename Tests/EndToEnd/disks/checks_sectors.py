@@ -1,4 +1,5 @@
 """A bad sector beside a lost server costs only the files that it touches (RFC 0045)."""
+import pathlib
 import shutil
 
 from catalog import mark
@@ -24,6 +25,13 @@ def saved(bench, client):
     found = {path.name: path.read_bytes() for path in folder.iterdir()}
     expect(found.items() <= FILES.items(), 'a saved file has other content')
     return set(found)
+
+
+def bytes_read(cluster):
+    """By the threads that serve the disks."""
+    tasks = [task for peer in cluster.running for task in pathlib.Path(f'/proc/{peer.process.pid}/task').iterdir()]
+    workers = [task for task in tasks if (task / 'comm').read_text().startswith('disk')]
+    return sum(int((task / 'io').read_text().split()[1]) for task in workers)
 
 
 def stop_server_and_corrupt_sector(bench, cluster):
@@ -64,7 +72,13 @@ def an_offline_server_starts_no_salvage_and_its_return_heals(bench):
         first = cluster.peers[0]
         client = Client(bench, first.api)
         stopped, root = stop_server_and_corrupt_sector(bench, cluster)
-        expect(listed(client, '--files') == FILES.keys() - saved(bench, client), 'the list is not exact')
+        before = bytes_read(cluster)
+        unreadable = listed(client, '--files')
+        expect(listed(client, '--files') == unreadable, 'the list changes')
+        read, online = bytes_read(cluster) - before, sum(map(len, FILES.values()))
+        expect(0 < read <= 1.05 * online, 'two listings have read %d bytes of fragments with %d', read, online)
+        bench.note = f'read {read / online:.2f} of the online fragments'
+        expect(unreadable == FILES.keys() - saved(bench, client), 'the list is not exact')
         expect(not listed(client, '--lost'), 'files are lost although their server may return')
         stopped.start()
         client.run('status', 'data', '--wait', '2m')
