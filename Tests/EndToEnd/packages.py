@@ -16,7 +16,7 @@ def install(*requirements):
     expect(all('==' in requirement for requirement in requirements), 'pin a version for each of %s', requirements)
     directory = CACHE / '+'.join([sys.implementation.cache_tag, *sorted(requirements)]).replace('==', '-')
     python = directory / 'bin' / 'python'
-    _create_once(directory, [sys.executable, '-m', 'venv', directory], [python, '-m', 'pip', 'install', *requirements])
+    create_once(directory, [sys.executable, '-m', 'venv', directory], [python, '-m', 'pip', 'install', *requirements])
     return python
 
 
@@ -25,11 +25,11 @@ def conda_program(package, program):
     if not shutil.which('micromamba'):
         raise CheckSkipped(f'micromamba is required to install {package}')
     directory = CACHE / package.replace('=', '-')
-    _create_once(directory, ['micromamba', 'create', '-y', '-q', '-p', directory, '-c', 'conda-forge', package])
+    create_once(directory, ['micromamba', 'create', '-y', '-q', '-p', directory, '-c', 'conda-forge', package])
     return directory / 'bin' / program
 
 
-def _create_once(directory, *commands):
+def create_once(directory, *commands):
     CACHE.mkdir(parents=True, exist_ok=True)
     marker = directory / '.complete'
     with open(f'{directory}.lock', 'w') as lock:

@@ -29,7 +29,7 @@ def debian_base():
     mirrors = output_of('apt-get', 'indextargets', '--format', '$(REPO_URI)', 'Origin: Debian', f'Codename: {SUITE}')
     expect(mirrors, 'apt has no package list of Debian %s; run apt-get update', SUITE)
     directory = packages.CACHE / f'debian-{SUITE}'
-    packages._create_once(directory, ['debootstrap', '--variant=minbase', SUITE, directory, mirrors.split()[0]])
+    packages.create_once(directory, ['debootstrap', '--variant=minbase', SUITE, directory, mirrors.split()[0]])
     return directory
 
 
