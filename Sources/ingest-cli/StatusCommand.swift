@@ -36,7 +36,7 @@ struct StatusCommand: AsyncParsableCommand {
     @Flag(help: "List the files that cannot be read now. Exit with 3 if there are any.")
     var files = false
 
-    @Flag(help: "Like --files, but omit the files that an offline peer or disk could bring back.")
+    @Flag(help: "Like --files, but omit the files that an offline peer or disk could restore.")
     var lost = false
 
     @Option(

@@ -1224,7 +1224,7 @@ paths:
         - *owner
         - *selectedDraft
         - {name: without, in: query, description: 'Comma-separated peers, hosts or disks to treat as failed. A peer is an ID or a name and includes its disks. A disk is an ID, PEER:PATH or a unique path', schema: {type: string}}
-        - {name: lost, in: query, description: 'Omit the files that an offline holder could bring back. The response can then have empty lines', schema: {type: boolean, default: false}}
+        - {name: lost, in: query, description: 'Omit the files that an offline holder could restore. The response can then have empty lines', schema: {type: boolean, default: false}}
       responses:
         "200":
           description: Lines as for /pins/{cid}/unavailable. An empty path means that a write's list of paths is unreadable.
@@ -1408,7 +1408,7 @@ paths:
       parameters:
         - *path
         - *without
-        - {name: lost, in: query, description: 'Omit the files that an offline holder could bring back. The response can then have empty lines', schema: {type: boolean, default: false}}
+        - {name: lost, in: query, description: 'Omit the files that an offline holder could restore. The response can then have empty lines', schema: {type: boolean, default: false}}
       responses:
         "200":
           description: One object with path, cid, type, shards and lost per line. Empty if every file is readable. After an error, the last line is a Problem and the response is truncated.

@@ -172,6 +172,7 @@ struct Setting: Sendable {
         help: """
             Default shard size limit for uploads through this peer, at least 4MiB. A dataset's own
             limit takes precedence. Larger shards need fewer flushes, but more space for spools.
+            `init --disk` sets 1GiB.
             """)
     static let compress = Setting(
         name: "cluster.compress", defaultValue: "false",
