@@ -28,7 +28,10 @@ struct PlannedBlock {
         byteCount = block.byteCount
     }
 
-    var memoryByteCount: Int { section.head.count + section.tail.count + (content?.byteCount ?? 0) }
+    /// Includes an estimate for the allocations, which dominate for tiny files.
+    var memoryByteCount: Int {
+        768 + section.head.count + section.tail.count + (content?.byteCount ?? 0)
+    }
 
     /// The section with its content, if that has been kept.
     var selfContainedSection: ArchiveRecipe.Section {
