@@ -18,6 +18,8 @@ enum Program {
         signal(SIGPIPE, SIG_IGN)
         // A deep tree has a directory open for each level.
         OpenFileLimit.raise()
+        // NIO's own count ignores the affinity that a batch scheduler sets.
+        setenv("NIO_SINGLETON_GROUP_LOOP_COUNT", "\(ProcessorCount.available)", 0)
         let task = Task { await run(arguments()) }
         ProgressOutput.watchSignal()
         Interrupts.watch {
