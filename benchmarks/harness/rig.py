@@ -58,6 +58,7 @@ class Link:
         self._rate, self._settled = bytes_per_second, 0.0
         self.port, self.target_port, self.round_trip = free_port(), target_port, round_trip
         self.carried = [0, 0]  # to the target, from the target
+        self.on_request_data: Callable[[bytes], None] = lambda _: None
         loop = asyncio.new_event_loop()
         loop.run_until_complete(asyncio.start_server(self._serve, "127.0.0.1", self.port, limit=MIB))
         threading.Thread(target=loop.run_forever, daemon=True).start()
@@ -78,6 +79,8 @@ class Link:
             try:
                 while data := await reader.read(MIB):
                     self.carried[way] += len(data)
+                    if way == 0:
+                        self.on_request_data(data)
                     await queue.put((time.monotonic() + self.round_trip / 2, data))
             except OSError:
                 pass  # a reset ends the stream as EOF does

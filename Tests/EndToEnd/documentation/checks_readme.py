@@ -20,11 +20,6 @@ wait_for() {
 '''
 
 
-def without_disk_names(output):
-    """The placement among equally full disks is random."""
-    return re.sub(r'peer\d:d\d', 'DISK', output).split()
-
-
 def the_first_command_of_the_readme_reads_back_what_it_added(bench):
     shell = Shell(bench)
     shell.write_sample_files()
@@ -40,14 +35,13 @@ def the_readme_tour_prints_the_output_it_shows(bench):
     with Namespace().entered():
         try:
             shell.run(start)
-            rows = []
             for transcript in examples('README.md', 'Try it', ['console']):
                 output = shell.run('exec 2>&1\n' + '\n'.join(re.findall(r'(?m)^\$ (.*)', transcript)))
                 shown = re.sub(r'(?m)^\$ .*', '', transcript)
-                expect(without_disk_names(output) == without_disk_names(shown),
+                expect(output.split() == shown.split(),
                        'the README shows:\n%s\nbut the output is:\n%s', transcript, output)
-                rows += re.findall(r'(?m)^.*#0 .*', output)
-            expect([sorted(peer for peer, _ in set(re.findall(r'peer(\d):(d\d)', row))) for row in rows]
+            rows = re.findall(r'(?m)^.*#0 .*', shell.run('ingest-cli shards numbers@1'))
+            expect([sorted(peer for peer, _ in set(re.findall(r'peer(\d):\S+/(d\d)', row))) for row in rows]
                    == [list('001122')], 'expected a shard on two disks of each server: %s', rows)
             shell.run(finish)
             shell.run(start + 'ingest-cli verify numbers')
