@@ -80,7 +80,7 @@ struct DiskSeamTests {
         ],
         "only reads another state file": [
             "ReplicatedLog/StateStore+AuditRecovery.swift: try DatabaseQueue(path: path, configuration: reading).read { db in",
-            "ReplicatedLog/StateStore.swift: try DatabaseQueue(path: path, configuration: reading).read { try meta($0, .format) }",
+            "ReplicatedLog/StateStore.swift: try DatabaseQueue(path: path, configuration: reading).read { db -> Int64? in",
         ],
         "a copy for a backup, which a process of its own makes": [
             "ReplicatedLog/StateStore.swift: let target = try DatabaseQueue(path: copy)",

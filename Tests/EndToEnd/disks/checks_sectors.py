@@ -74,10 +74,10 @@ def an_offline_server_starts_no_salvage_and_its_return_heals(bench):
         stopped, root = stop_server_and_corrupt_sector(bench, cluster)
         before = bytes_read(cluster)
         unreadable = listed(client, '--files')
-        expect(listed(client, '--files') == unreadable, 'the list changes')
+        expect(listed(client, '--files') == listed(client, '--files') == unreadable, 'the list changes')
         read, online = bytes_read(cluster) - before, sum(map(len, FILES.values()))
-        expect(0 < read <= 1.05 * online, 'two listings have read %d bytes of fragments with %d', read, online)
-        bench.note = f'read {read / online:.2f} of the online fragments'
+        # One attempt to repair the shard may read it too.
+        expect(0 < read <= 2.1 * online, 'three listings have read %d bytes of fragments with %d', read, online)
         expect(unreadable == FILES.keys() - saved(bench, client), 'the list is not exact')
         expect(not listed(client, '--lost'), 'files are lost although their server may return')
         stopped.start()

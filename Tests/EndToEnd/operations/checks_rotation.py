@@ -206,7 +206,7 @@ def mistakes_in_a_rotation_are_reversible(bench):
         expect(not list(first.directory.glob('api-ca-*.crt')), 'the file of the old CA stays')
         writes.write()
         writes.expect_stored()
-        entries = [entry for entry in third.api.get_lines('/audit?action=peer') if 'secret' in entry['action']]
+        entries = [entry for entry in third.api.get_lines('/audit') if 'secret' in entry['action']]
         steps = [entry['action'] for entry in entries if entry['details']['name'] == third.name]
         expect(sorted(steps) == ['peer.secret-add', 'peer.secret-drop', 'peer.secret-use'], 'audited: %s', entries)
 
