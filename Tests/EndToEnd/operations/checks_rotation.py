@@ -20,7 +20,7 @@ from edit_model.service import Service
 from forms import random_bytes
 from manual import Shell
 from operations.rotation import ADD, DROP, USE, Rotation
-from releases.checks_release import released_daemon
+from releases.checks_release import released_daemon, released_version
 from s3_requests import S3Client
 from standing import DISK_FAULTS, expects_errors
 from trees import synchronize
@@ -174,6 +174,8 @@ def mistakes_in_a_rotation_are_reversible(bench):
         first.spawn()
         first.wait_until_listening(ready=False)
         writes.write()
+        shown = first.api.get('/health/report').body.decode() + ''.join(first.log)
+        expect('BoringSSL' not in shown, 'source files of a library are shown: %s', shown)
         first.ingestd('secret', 'use', cluster.secret_file)
         first.restart()
 
@@ -206,7 +208,8 @@ def mistakes_in_a_rotation_are_reversible(bench):
         expect(not list(first.directory.glob('api-ca-*.crt')), 'the file of the old CA stays')
         writes.write()
         writes.expect_stored()
-        entries = [entry for entry in third.api.get_lines('/audit') if 'secret' in entry['action']]
+        trail = third.api.get_json('/audit?limit=1000')['entries']
+        entries = [entry for entry in trail if 'secret' in entry['action']]
         steps = [entry['action'] for entry in entries if entry['details']['name'] == third.name]
         expect(sorted(steps) == ['peer.secret-add', 'peer.secret-drop', 'peer.secret-use'], 'audited: %s', entries)
 
@@ -262,8 +265,9 @@ def a_released_installation_rotates_after_its_upgrade(bench):
             writes.write()
             server.stop()
             server.program = str(bench.options.daemon)
-            refusal = server.ingestd('secret', 'add', rotation.new_secret, status=None)
-            expect('cluster version 6' in refusal, 'before the upgrade: %s', refusal)
+            if released_version() < 6:
+                refusal = server.ingestd('secret', 'add', rotation.new_secret, status=None)
+                expect('cluster version 6' in refusal, 'before the upgrade: %s', refusal)
             start_all(cluster)
         expect_newest_version(cluster.peers[0])
         writes.expect_stored()
