@@ -1,3 +1,4 @@
+import ClusterCore
 import Glibc
 import Multiformats
 import PeerRuntime
@@ -25,14 +26,15 @@ struct DiskOwner {
 
     /// Warnings about disks that would fail together with another or with the data directory.
     func sharedFileSystems(among disks: [String]) -> [String] {
-        var first: [UInt64: String] = [:]
+        var first: [StoragePool: String] = [:]
         var seen: Set<String> = []
         return ([dataDirectory] + paths + disks).compactMap { path in
             // Health reports a disk that cannot be examined.
-            guard seen.insert(path).inserted, let device = try? FileSystem.loadStatus(path)?.device
-            else { return nil }
-            guard let other = first[device] else {
-                first[device] = path
+            guard seen.insert(path).inserted, let pool = try? StoragePool(holding: path) else {
+                return nil
+            }
+            guard let other = first[pool] else {
+                first[pool] = path
                 return nil
             }
             return disks.contains(path)

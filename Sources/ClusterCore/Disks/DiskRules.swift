@@ -17,7 +17,7 @@ enum DiskRules {
         /// The disk that the path has, if its label is this daemon's.
         var disk: PeerID?
         /// The file system of an open disk.
-        var device: UInt64?
+        var pool: StoragePool?
         var encryption = DiskEncryption.unknown
     }
 

@@ -22,7 +22,7 @@ final class DiskSet: Sendable {
     private let changes = WakeSignal()
     let uploadActivity = UploadActivity()
     /// The scrubber is created after the disks.
-    let scrubber = Mutex<Scrubber?>(nil)
+    let scrubs = Mutex<(any ScrubProgressSource)?>(nil)
     /// Includes those that are still closing. Requests read it while the list changes.
     private let supervisors = Mutex<[DiskSupervisor]>([])
 
@@ -109,9 +109,9 @@ final class DiskSet: Sendable {
         status.defaultRedundancy = environment.settings.defaultRedundancy
         status.keys = environment.settings.keys()
         status.uploads = uploadActivity.snapshot()
-        status.scrubs = scrubber.withLock { $0 }?.progress
+        status.scrubs = scrubs.withLock { $0 }?.progress
         let reports = listed.map(\.report)
-        status.encryption = reports.filter { $0.device != nil }
+        status.encryption = reports.filter { $0.pool != nil }
             .reduce(into: ["": environment.settings.directoryEncryption]) {
                 $0[$1.path] = $1.encryption
             }
@@ -122,7 +122,7 @@ final class DiskSet: Sendable {
         status.recordErrorsByPath = daemon.storage.roots.mirrors.failures.mapValues { "\($0)" }
         status.waitingPaths = reports.filter { $0.status == .awaitingVersion }.map(\.path)
         status.rejectedPaths = reporter.rejections(among: reports)
-        status.sharedFileSystems = Dictionary(grouping: reports, by: \.device)
+        status.sharedFileSystems = Dictionary(grouping: reports, by: \.pool)
             .filter { $0.key != nil && $0.value.count > 1 }
             .map { $0.value.map(\.path).sorted() }.sorted { $0[0] < $1[0] }
         return status

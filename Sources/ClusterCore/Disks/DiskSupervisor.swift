@@ -206,17 +206,19 @@ final class DiskSupervisor: Sendable {
         if case .joined = environment.stage.withLock({ $0 }) {
             try await checkState(for: label, on: workers)
         }
-        let (disk, device) = try await workers.run { [self] in
+        let (disk, device, pool) = try await workers.run { [self] in
             let lock = try DirectoryLock(path)
             session.lock.withLock { $0 = lock }
             let disk = try LocalDisk(
                 path: path, label: label, workers: workers, in: environment, log: log
             ) { [interruption = session.interruption] in interruption.resolve(.success($0)) }
-            return (disk, try FileSystem.loadStatus(path)?.device)
+            return (disk, try FileSystem.loadStatus(path)?.device, try StoragePool(holding: path))
         }
         let encryption = device.map { DiskEncryption(device: $0) } ?? .unknown
         try update(session) {
-            ($0.disk, $0.report.device, $0.openedAt) = (disk, device, .now)
+            $0.disk = disk
+            $0.report.pool = pool
+            $0.openedAt = .now
             $0.report.encryption = encryption
         }
         return disk
@@ -289,7 +291,7 @@ final class DiskSupervisor: Sendable {
             isStopping
             ? DiskFailure(.missing, detail: "the daemon is stopping") : Self.failure(after: cause)
         let disk = state.withLock { state -> LocalDisk? in
-            (state.session, state.report.device) = (nil, nil)
+            (state.session, state.report.pool) = (nil, nil)
             guard let disk = state.disk.take() else { return nil }
             daemon.router.remove(disk.id)
             daemon.storage.disks.remove(disk.id)

@@ -94,7 +94,9 @@ package final class LocalPeer: Sendable {
     package var uploadActivity: UploadActivity { disks.uploadActivity }
 
     /// Includes the progress of a scrubber in `diskStatus`.
-    package func report(_ scrubber: Scrubber) { disks.scrubber.withLock { $0 = scrubber } }
+    package func report(_ scrubber: any ScrubProgressSource) {
+        disks.scrubs.withLock { $0 = scrubber }
+    }
 
     /// Makes the blocks of all committed roots findable. Readers call it after a miss.
     package func makeReadable() async throws {

@@ -6,7 +6,7 @@ import ShardStorage
 import Synchronization
 
 /// Verifies the data directory and all disks in parallel, each with its own `DiskScrubber`.
-package final class Scrubber: BackgroundWorker {
+package final class Scrubber: BackgroundWorker, ScrubProgressSource {
     /// Verifies the data directory.
     let own: DiskScrubber
     private let storage: LocalStorage
@@ -41,7 +41,6 @@ package final class Scrubber: BackgroundWorker {
         disks.withLock { Array($0.values) }.reduce(into: own.state) { $0.add($1.state) }
     }
 
-    /// By the ID of the data directory and of each online disk.
     package var progress: [String: ScrubProgress] {
         let all = disks.withLock { $0 }.merging([own.peer: own]) { first, _ in first }
         let now = Date()

@@ -15,3 +15,9 @@ package struct ScrubProgress: Codable, Equatable, Sendable {
         case isOverdue = "overdue"
     }
 }
+
+/// Supplies the progress that a peer reports in its probes.
+package protocol ScrubProgressSource: Sendable {
+    /// By the ID of the data directory and of each online disk.
+    var progress: [String: ScrubProgress] { get }
+}
