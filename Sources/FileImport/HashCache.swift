@@ -49,7 +49,6 @@ package struct HashCache: Sendable {
     var path: String { directory + "/files" }
     var nodesPath: String { directory + "/nodes" }
     var journalPath: String { directory + "/journal" }
-    var journalNodesPath: String { directory + "/journal-nodes" }
 
     /// This cache, or that of the dataset's latest import if this path has none. The next snapshot
     /// of a file system has a new path, and the same inodes and times.

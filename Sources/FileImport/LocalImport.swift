@@ -103,9 +103,12 @@ package struct LocalImport {
             pipeline.addSymlink(entry.path, target: target, metadata)
             meter.add(target.count)
         case .unopenedFile:
-            guard let root = entry.cached.root else { preconditionFailure("the file is not known") }
             try willAddFile(entry, false)
-            pipeline.addHashedFile(entry.path, root)
+            if let root = entry.cached.root {
+                pipeline.addHashedFile(entry.path, root)
+            } else {
+                try await beginFile(entry)
+            }
         case .file(let file):
             if let live = input.live, live.isLive(file, entry.status) {
                 guard let copy = try await live.copy(file) else {
@@ -115,11 +118,21 @@ package struct LocalImport {
                 return nil
             }
             try willAddFile(entry, false)
-            pipeline.beginFile(entry.path, metadata)
+            try await beginFile(entry)
             try await appendContents(of: entry, file, readers: readers)
             try pipeline.endFile()
         }
         return nil
+    }
+
+    /// Also adds the file's stored prefix, which ends the file if it is complete.
+    private func beginFile(_ entry: WalkedEntry) async throws {
+        pipeline.beginFile(entry.path, input.metadata(entry.status))
+        var prefix = entry.cached.prefix
+        while let record = try prefix?.next() {
+            pipeline.addKnown(record)
+            try await pipeline.prepare()
+        }
     }
 
     private func skip(changing file: FileDescriptor, at path: ImportPath) async throws
@@ -139,22 +152,23 @@ package struct LocalImport {
         async throws
     {
         let status = entry.status
-        if let bytes = entry.bytes {
+        let start = entry.cached.prefix?.byteCount ?? 0
+        if let bytes = entry.bytes?.dropFirst(start) {
             try bytes.withUnsafeBytes(pipeline.append)
             meter.add(bytes.count)
         } else if input.readsLargeFilesSerially || FileCalls.areDescriptorsScarce {
-            for range in Self.runs(of: status) {
+            for range in Self.runs(of: status, from: start) {
                 try await append(status.read(range, of: file))
             }
         } else if let readers {
             var reads: [Completion<[UInt8]>] = []
-            for range in Self.runs(of: status) {
+            for range in Self.runs(of: status, from: start) {
                 if reads.count == Self.readCount { try await append(reads.removeFirst().value()) }
                 reads.append(readers.start { try status.read(range, of: file) })
             }
             for read in reads { try await append(read.value()) }
         } else {
-            try await pipeline.appendContents(of: file, byteCount: status.byteCount) {
+            try await pipeline.appendContents(of: file, from: start, byteCount: status.byteCount) {
                 [meter] readByteCount in
                 try status.checkUnchanged(file)
                 meter.add(readByteCount)
@@ -162,9 +176,9 @@ package struct LocalImport {
         }
     }
 
-    private static func runs(of status: FileStatus) -> some Sequence<Range<Int>> {
+    private static func runs(of status: FileStatus, from start: Int) -> some Sequence<Range<Int>> {
         let (end, step) = (status.byteCount, ImportPipeline.maximumRunByteCount)
-        return stride(from: 0, to: end, by: step).lazy.map { $0..<min(end, $0 + step) }
+        return stride(from: start, to: end, by: step).lazy.map { $0..<min(end, $0 + step) }
     }
 
     private func append(_ run: [UInt8]) async throws {
@@ -175,9 +189,9 @@ package struct LocalImport {
     }
 
     private func add(_ copy: LiveFiles.Copy, of original: WalkedEntry) async throws {
-        let entry = WalkedEntry(
-            path: original.path, content: original.content, status: copy.status, stamp: copy.stamp,
-            cached: original.cached)
+        var entry = WalkedEntry(
+            path: original.path, content: original.content, status: copy.status, stamp: copy.stamp)
+        entry.cached.previous = original.cached.previous
         try willAddFile(entry, true)
         pipeline.beginFile(entry.path, input.metadata(copy.status))
         let (byteCount, limit) = (copy.status.byteCount, ImportPipeline.maximumRunByteCount)

@@ -34,10 +34,13 @@ package struct WalkedEntry {
 package struct CachedFile: Sendable {
     /// Its CID in the hash cache, even if it has changed since.
     package var previous: CID?
-    /// Set if it is unchanged and none of its content has to be sent.
+    /// Set if it is unchanged and none of its blocks has to be sent.
     package var root: HashedFile?
-    /// Where the `HashJournal` has the inner nodes of `root`, unless the service has all its blocks.
-    package var nodes: Range<Int>?
+    /// Otherwise, the leaves at its start that an interrupted import has stored.
+    package var prefix: StoredPrefix?
+
+    /// Whether none of its content has to be read.
+    package var isComplete: Bool { root != nil || prefix?.isComplete == true }
 
     package init() {}
 }
@@ -61,8 +64,8 @@ package final class TreeWalk {
     private var upcoming: [Result<Upcoming, any Error>] = []
     /// When `false`, a file is opened only if its status leaves doubt that it can be read.
     package var readsFiles = true
-    /// Called once for each file, in order, possibly some entries ahead of `next`. A file whose root
-    /// it returns is not opened.
+    /// Called once for each file, in order, possibly some entries ahead of `next`. A file is not
+    /// opened if the result is complete.
     package var recall: (ImportPath, FileStamp?) throws -> CachedFile = { _, _ in CachedFile() }
 
     init(_ tree: AddInput.Tree, of input: AddInput) {
@@ -102,7 +105,7 @@ package final class TreeWalk {
         if readsFiles {
             entry.stamp = FileStamp(listed.status)
             entry.cached = try recall(listed.path, entry.stamp)
-            entry.isOpened = entry.cached.root == nil
+            entry.isOpened = !entry.cached.isComplete
         } else {
             let status = listed.status
             entry.isOpened = status.permissions & 0o444 != 0o444 || status.byteCount == 0
@@ -139,11 +142,12 @@ package final class TreeWalk {
                 path: path, content: .unopenedFile, status: status, stamp: entry.stamp,
                 cached: entry.cached)
         case .file:
-            return try open(entry).map {
-                WalkedEntry(
-                    path: path, content: .file($0.file), status: $0.status, stamp: $0.stamp,
-                    bytes: $0.bytes, cached: entry.cached)
-            }
+            guard let opened = try open(entry) else { return nil }
+            var cached = entry.cached
+            if opened.stamp != entry.stamp { cached.prefix = nil }
+            return WalkedEntry(
+                path: path, content: .file(opened.file), status: opened.status, stamp: opened.stamp,
+                bytes: opened.bytes, cached: cached)
         }
     }
 

@@ -44,6 +44,9 @@ package protocol BlockSink: AnyObject {
     /// Like `putAgain(_:blockByteCount:)`, for a block whose bytes the repeated import has.
     func putAgain(_ cid: CID, bytes: [UInt8]) async throws
 
+    /// A leaf or the end of the open file is settled. `ImportPipeline.addKnown` takes the record.
+    func contentDone(_ record: ImportRecord)
+
     /// A file, symlink or directory is complete.
     func entryDone(_ entry: ImportedEntry) async throws
 
@@ -52,6 +55,7 @@ package protocol BlockSink: AnyObject {
 }
 
 extension BlockSink {
+    package func contentDone(_ record: ImportRecord) {}
     package func checkInterruption() throws {}
     package func putAgain(_ cid: CID, bytes: [UInt8]) async throws {
         try await putAgain(cid, blockByteCount: bytes.count)

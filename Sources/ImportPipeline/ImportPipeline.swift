@@ -107,6 +107,10 @@ package final class ImportPipeline {
         beginFileInSlab()
     }
 
+    /// Adds a leaf or the end of the open file from an earlier import of it, before any of its bytes.
+    /// Leaves are announced to the sink with `putAgain`, and inner nodes are put as usual.
+    package func addKnown(_ record: ImportRecord) { current.steps.append(.known(record)) }
+
     /// Adds bytes to the open file.
     package func append(_ bytes: UnsafeRawBufferPointer) throws {
         contentByteCount += UInt64(bytes.count)
@@ -137,13 +141,14 @@ package final class ImportPipeline {
     ///   - check: Called after each read with its length, on any thread; throws when the file is no
     ///     longer what it was.
     package func appendContents(
-        of file: FileDescriptor, byteCount: Int, check: @escaping @Sendable (Int) throws -> Void
+        of file: FileDescriptor, from firstOffset: Int = 0, byteCount: Int,
+        check: @escaping @Sendable (Int) throws -> Void
     ) async throws {
         let isLeftToWorkers =
             if case .size = options.chunker.kind { byteCount >= Self.smallestFillByteCount } else {
                 false
             }
-        var offset = 0
+        var offset = firstOffset
         while offset < byteCount {
             let room = usableEnd - current.filledByteCount
             if room == 0 {
@@ -262,6 +267,11 @@ package final class ImportPipeline {
     package func replay(_ record: ImportRecord) async throws {
         isReplaying = true
         defer { isReplaying = false }
+        try await apply(record)
+        try await drainImporter()
+    }
+
+    private func apply(_ record: ImportRecord) async throws {
         switch record {
         case .beginFile(let path, let metadata): try importer.beginFile(path, metadata)
         case .leaf(let cid, let chunkByteCount):
@@ -282,7 +292,6 @@ package final class ImportPipeline {
         case .specialFile(let path): try importer.addSpecialFile(path)
         }
         if case .beginFile = record { isFirstLeaf = true } else { isFirstLeaf = false }
-        try await drainImporter()
     }
 
     /// Goes on behind the steps that were repeated.
@@ -307,6 +316,11 @@ package final class ImportPipeline {
     private func record(_ record: ImportRecord) {
         guard records != nil else { return }
         record.append(to: &records!)
+    }
+
+    private func recordContent(_ content: ImportRecord) {
+        record(content)
+        sink.contentDone(content)
     }
 
     // MARK: Slabs
@@ -422,7 +436,10 @@ package final class ImportPipeline {
                 try await addLeaf(slab.cids[index], slab.bytes(of: slab.chunks[index]))
             }
         case .endFile:
-            record(try endFileInImporter())
+            recordContent(try endFileInImporter())
+        case .known(let known):
+            try await apply(known)
+            recordContent(known)
         case .hashedFile(let path, let file):
             try importer.addHashedFile(path, file)
         case .directory(let path, let metadata):
@@ -476,7 +493,7 @@ package final class ImportPipeline {
         try importer.appendLeaf(
             LeafReference(
                 cid: cid, blockByteCount: block.byteCount, fileByteCount: chunk.count))
-        record(.leaf(cid, chunkByteCount: chunk.count))
+        recordContent(.leaf(cid, chunkByteCount: chunk.count))
         try await drainImporter()
     }
 

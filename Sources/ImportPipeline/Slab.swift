@@ -8,6 +8,8 @@ enum ImportStep: Sendable {
     /// Chunks of the open file, as positions in the slab's chunk list.
     case chunks(Range<Int>)
     case endFile
+    /// A leaf or the end of the open file, from an earlier import.
+    case known(ImportRecord)
     case hashedFile(ImportPath, HashedFile)
     case directory(ImportPath, EntryMetadata)
     case symlink(ImportPath, target: [UInt8], EntryMetadata)

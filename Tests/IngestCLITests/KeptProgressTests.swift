@@ -22,7 +22,8 @@ struct KeptProgressTests {
             try await scene.attempt(interruptsAfter: Int.random(in: 1...60, using: &scene.random))
             try scene.changeSomething()
         }
-        // This attempt sees changes, so its tree mixes several moments.
+        // If this attempt sees changes, its tree mixes several moments.
+        scene.isChanging = Bool.random(using: &scene.random)
         if let plan = try await scene.attempt(interruptsAfter: .max) {
             try await scene.checkFiles(of: plan)
         }
@@ -44,6 +45,7 @@ private final class Scene: LeafStreams {
     private static let options = [
         "chunker=size-100&max-file-links=3", "chunker=size-100&raw-leaves=false",
         "chunker=size-100&layout=trickle", "chunker=size-100&max-directory-links=3",
+        "chunker=rabin-32-64-128", "chunker=size-100&preserve-mtime=true",
     ]
 
     var random: SeededGenerator
@@ -58,6 +60,8 @@ private final class Scene: LeafStreams {
     private var changedInAttempt: Set<String> = []
     /// The files that the last attempts have completed, and that have not changed since.
     private var hashed: Set<String> = []
+    /// The end of the last leaf that was sent of each file that has not changed since.
+    private var sentEnds: [String: Int] = [:]
     private var sealed: [CID: [UInt8]] = [:]
     private var unsealed: [CID: [UInt8]] = [:]
     private var leavesUntilInterruption = 0
@@ -87,7 +91,7 @@ private final class Scene: LeafStreams {
         try await waitUntilFilesAreOld()
         leavesUntilInterruption = leafCount
         changedInAttempt = []
-        let unread = try await storedFiles()
+        let unreadByteCount = try await storedByteCount()
         var input = try tree.makeInput()
         input.alwaysOverlapsCalls = Bool.random(using: &random)
         let writer = HashCacheWriter(try HashCache(input, tree.options(), home: home.path))
@@ -110,7 +114,7 @@ private final class Scene: LeafStreams {
             let plan = try await planner.plan(input, meter: meter)
             if changedInAttempt.isEmpty {
                 let skipped = meter.byteCount - meter.transferredByteCount
-                #expect(skipped >= unread.reduce(0) { $0 + files[$1, default: []].count })
+                #expect(skipped >= unreadByteCount)
             }
             return plan
         } catch  where error is Interrupted || error is FileChanged {
@@ -119,20 +123,23 @@ private final class Scene: LeafStreams {
         }
     }
 
-    /// The files that an attempt must not read.
-    private func storedFiles() async throws -> [String] {
-        var stored: [String] = []
-        for path in hashed {
+    /// What an attempt must not read: the sealed leaves at the start of each file that was hashed.
+    private func storedByteCount() async throws -> Int {
+        var total = 0
+        for path in hashed.union(sentEnds.keys) {
             var file = tree
             file.path += "/" + path
             let own = MemoryBlocks()
-            _ = try await own.add(file)
-            let leaves = try own.blocks.filter { cid, bytes in
-                try bytes.withUnsafeBytes { try DAGLinks.links(of: cid, $0).isEmpty }
+            func leaves(of cid: CID) throws -> [(cid: CID, byteCount: Int)] {
+                let node = try UnixFSItem(cid, #require(own.blocks[cid])).node
+                guard !node.links.isEmpty else { return [(cid, node.payload.count)] }
+                return try node.links.flatMap { try leaves(of: $0.cid) }
             }
-            if leaves.keys.allSatisfy({ sealed[$0] != nil }) { stored.append(path) }
+            let stored = try await leaves(of: own.add(file)).prefix { sealed[$0.cid] != nil }
+            let hashedByteCount = hashed.contains(path) ? .max : sentEnds[path, default: 0]
+            total += min(hashedByteCount, stored.reduce(0) { $0 + $1.byteCount })
         }
-        return stored
+        return total
     }
 
     private func waitUntilFilesAreOld() async throws {
@@ -155,6 +162,10 @@ private final class Scene: LeafStreams {
         if leavesUntilInterruption == 0 { throw Interrupted() }
         let section = leaf.selfContainedSection
         unsealed[leaf.cid] = Array((section.head + section.tail).suffix(leaf.byteCount))
+        if let names = leaf.source?.file.path.components.dropFirst() {
+            let path = String(decoding: Array(names.joined(separator: "/".utf8)), as: UTF8.self)
+            if !changedInAttempt.contains(path) { sentEnds[path] = leaf.section.content.upperBound }
+        }
         if unsealed.count == Self.shardBlockCount { finish() }
         if isChanging, Int.random(in: 0..<25, using: &random) == 0 { try changeSomething() }
     }
@@ -237,5 +248,6 @@ private final class Scene: LeafStreams {
         if let content { history[path, default: []].append(content) }
         changedInAttempt.insert(path)
         hashed.remove(path)
+        sentEnds[path] = nil
     }
 }

@@ -160,7 +160,7 @@ extension SourceUpload {
         let cache = try makeCache()
         let base =
             // The files in the journal are recognized only by leaves that are known to be stored.
-            listsBase || predecessor != nil
+            listsBase || predecessor != nil || cache.map(HashJournal.exists) == true
             ? try await context.baseBlocks(found.root)
             : try await context.baseBlocks(found, cache: cache, isSubtree: parameters.target != nil)
         guard let base else { return try await sendWithoutBase() }

@@ -38,8 +38,6 @@ final class VersionPlanner: BlockSink {
     private var pending: ArraySlice<PendingFile> = []
     private var fileOffset = 0
     private var fileNumber = 0
-    /// Whether the first pending file has had a leaf. The nodes before that are directories.
-    private var hasLeaf = false
     /// Blocks that are sent unless a lookup finds them in the base.
     private var candidates: [PlannedBlock] = []
     private var candidateByteCount = 0
@@ -130,12 +128,11 @@ final class VersionPlanner: BlockSink {
         }
         if let record, record.matches(stamp), try isInBase(file: record.file.cid) {
             cached.root = record.file
-        } else if usesJournal, let hashed = journal?.record(for: path, stamp) {
-            if try isInBase(file: hashed.file.cid) {
-                cached.root = hashed.file
-            } else if try hasStoredLeaves(hashed) {
-                cached.root = hashed.file
-                cached.nodes = hashed.nodes
+        } else if usesJournal, let found = try journal?.find(path, stamp, isStored: isStored) {
+            if let root = found.root, try isInBase(file: root.cid) {
+                cached.root = root
+            } else {
+                cached.prefix = found.prefix
             }
         }
         return cached
@@ -145,43 +142,15 @@ final class VersionPlanner: BlockSink {
         try (base.isComplete || cid.codec == .raw) && base.contains(cid)
     }
 
-    /// Whether the journal has all inner nodes of a file, and the service has all of its leaves.
-    private func hasStoredLeaves(_ record: HashJournal.Record) throws -> Bool {
-        var (rest, nodes) = (record.nodes, Set<CID>())
-        func isAvailable(_ cid: CID) throws -> Bool {
-            guard let inline = cid.identityData else {
-                return try nodes.contains(cid) || inherited?.contains(cid) == true
-                    || base.contains(cid)
-            }
-            return try inline.withUnsafeBytes { try DAGLinks.links(of: cid, $0) }
-                .allSatisfy(isAvailable)
-        }
-        while !rest.isEmpty {
-            // With a corrupt journal, the file is read again.
-            guard let (cid, bytes) = try? journal?.takeNode(from: &rest),
-                try DagPBNode(decoding: bytes).links.allSatisfy({ try isAvailable($0.cid) })
-            else { return false }
-            nodes.insert(cid)
-        }
-        return try isAvailable(record.file.cid)
-    }
-
-    /// Plans the inner nodes of a file that is not read, and counts its stored leaves.
-    private func restore(_ root: HashedFile, nodes: Range<Int>) async throws {
-        var rest = nodes
-        while !rest.isEmpty, let (cid, bytes) = try journal?.takeNode(from: &rest) {
-            for link in try DagPBNode(decoding: bytes).links where try isUnplanned(link.cid) {
-                storedByteCount += link.tsize
-            }
-            _ = try bytes.withUnsafeBytes { try consider(cid, BlockBytes(payload: $0)) }
-            try await settleCandidatesIfDue()
-        }
-        if try isUnplanned(root.cid) { storedByteCount += root.cumulativeByteCount }
+    private func isStored(leaf cid: CID) throws -> Bool {
+        try cid.isIdentity || inherited?.contains(cid) == true || base.contains(cid)
     }
 
     private func willAddFile(_ entry: WalkedEntry, isCopy: Bool) {
         log.cache?.expect(entry.path, entry.stamp)
-        let isRead = entry.cached.root == nil
+        let isRead = !entry.cached.isComplete
+        // Without streams, the meter of a source that is not read twice measures the upload.
+        if isRead, streams != nil { meter.skip(entry.cached.prefix?.byteCount ?? 0) }
         pending.append(
             PendingFile(
                 path: entry.path, file: isRead ? ArchiveRecipe.File(entry.path, entry.status) : nil,
@@ -206,16 +175,13 @@ final class VersionPlanner: BlockSink {
         try log.entryDone(entry)
         guard entry.kind == .file, let done = pending.first else { return }
         if done.file != nil {
-            journal?.finishFile(entry, at: done.path, done.stamp)
-        } else {
-            if let root = done.cached.root, let nodes = done.cached.nodes {
-                try await restore(root, nodes: nodes)
-            }
-            // Without streams, the meter of a source that is not read twice measures the upload.
-            if streams != nil { meter.skip(Int(clamping: entry.fileByteCount)) }
+            journal?.finishFile(entry)
+        } else if streams != nil {
+            meter.skip(Int(clamping: entry.fileByteCount))
         }
         pending.removeFirst()
-        (fileOffset, fileNumber, hasLeaf) = (0, fileNumber + 1, false)
+        fileOffset = 0
+        fileNumber += 1
         contentByteCount += entry.fileByteCount
         var previous = done.cached.previous
         if !done.isCacheOfBase { previous = try await cidInBase(of: done, now: entry.cid) }
@@ -242,14 +208,19 @@ final class VersionPlanner: BlockSink {
     // MARK: Blocks
 
     func put(_ cid: CID, _ block: BlockBytes) async throws {
-        if block.isLeaf(cid) {
-            hasLeaf = true
-        } else if hasLeaf {
-            journal?.addNode(cid, block.payload)
-        }
         guard try consider(cid, block) else { return }
         try await settleCandidatesIfDue()
         try await newBlocks?.put(cid, block)
+    }
+
+    func putAgain(_ cid: CID, blockByteCount: Int) throws {
+        if try isUnplanned(cid) { storedByteCount += UInt64(blockByteCount) }
+    }
+
+    func contentDone(_ record: ImportRecord) {
+        if case .leaf(_, let chunkByteCount) = record { fileOffset += chunkByteCount }
+        guard let current = pending.first, current.file != nil else { return }
+        journal?.add(record, at: current.path, current.stamp)
     }
 
     /// Whether this is the first mention of a block that the base is not known to have.
@@ -262,7 +233,6 @@ final class VersionPlanner: BlockSink {
     private func consider(_ cid: CID, _ block: BlockBytes) throws -> Bool {
         log.put(cid, block)
         let (content, isLeaf) = (contentRange(cid, block), block.isLeaf(cid))
-        defer { fileOffset += content.count }
         let isNew = try isUnplanned(cid)
         guard isNew, try !isLeaf || inherited?.contains(cid) != true else {
             if isNew { storedByteCount += UInt64(block.byteCount) }
@@ -305,8 +275,6 @@ final class VersionPlanner: BlockSink {
     /// The part of the block's payload that can be read again from the current file.
     private func contentRange(_ cid: CID, _ block: BlockBytes) -> Range<Int> {
         if pending.first?.isCopy == true { return 0..<0 }
-        // Inlined leaves never arrive here, so the offsets of the leaves after them are unknown.
-        guard options.inlineLimit ?? 0 < options.chunker.minimumChunkByteCount else { return 0..<0 }
         if cid.codec == .raw || !block.prefix.isEmpty { return 0..<block.payload.count }
         // A node with links starts with them, not with the Data tag.
         guard block.payload.first == 0x0a else { return 0..<0 }

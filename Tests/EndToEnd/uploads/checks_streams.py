@@ -202,7 +202,16 @@ def an_add_keeps_its_progress_through_changes_and_kills(bench):
 
 @mark('ci')
 def a_rerun_reads_only_the_files_that_are_not_stored(bench):
-    tree = write_tree(bench.directory / 'tree', files('reading', 48))
+    expect_rerun_reads_the_rest(bench, files('reading', 48))
+
+
+@mark('ci')
+def a_rerun_continues_within_a_large_file(bench):
+    expect_rerun_reads_the_rest(bench, {'large': random_bytes('large', 48 * MIB + 7)})
+
+
+def expect_rerun_reads_the_rest(bench, contents):
+    tree = write_tree(bench.directory / 'tree', contents)
     with bench.daemon() as daemon, CountingProxy(daemon) as proxy:
         client, words = Client(bench, daemon.api), ['add', '-Q', '--streams', 1, tree]
         reached, proceed = proxy.stop_at(36 * MIB)
@@ -230,4 +239,5 @@ CHECKS = [
     an_unreadable_directory_keeps_its_previous_content,
     an_add_keeps_its_progress_through_changes_and_kills,
     a_rerun_reads_only_the_files_that_are_not_stored,
+    a_rerun_continues_within_a_large_file,
 ]
