@@ -51,7 +51,9 @@ extension CommitMachine {
     mutating func publish(
         _ commit: UploadCommit, in state: PinsetState, at now: LogTime
     ) throws(CommitError) -> [Action] {
-        try checkShards(absorbing: commit.composition?.absorbed ?? [], in: state)
+        try checkShards(
+            absorbing: commit.composition?.absorbed ?? [],
+            sharesLayers: commit.composition?.sharesLayers == true, in: state)
         let options = plan.options.pinned(at: now)
         try state.checkExpiry(adding: commit.root, with: plan.options, at: now)
         let sealed = state.shards(ofUpload: plan.upload).map { shard in
@@ -89,10 +91,16 @@ extension CommitMachine {
     }
 
     /// Precedes every command that acknowledges content: the commit of a root and a draft's write.
-    func checkShards(absorbing absorbed: [SealedUpload], in state: PinsetState) throws(CommitError)
-    {
-        for upload in absorbed.map(\.upload) + [plan.upload] {
-            if let shard = state.unreadableShard(ofUpload: upload) { throw .unreadable(shard) }
+    func checkShards(
+        absorbing absorbed: [SealedUpload], sharesLayers: Bool = false, in state: PinsetState
+    ) throws(CommitError) {
+        for payload in absorbed {
+            if let shard = state.unreadableShard(ofUpload: payload.upload) {
+                throw .unreadable(shard)
+            }
+        }
+        if let shard = state.unreadableShard(ofUpload: plan.upload, sharesLayers: sharesLayers) {
+            throw .unreadable(shard)
         }
     }
 

@@ -265,6 +265,6 @@ extension AuthorizedImport {
 
 extension PinsetState {
     fileprivate func isIntact(_ draft: Draft) -> Bool {
-        draft.writes.allSatisfy { lostShards(ofLayout: $0.id).isEmpty }
+        lostShards(of: draft, without: failedDisks).isEmpty
     }
 }

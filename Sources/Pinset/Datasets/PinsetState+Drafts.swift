@@ -125,6 +125,9 @@ extension PinsetState {
         noteDiscard(of: draft)
         draft.writes = []
         save(draft)
+        // An import discards a damaged draft before it writes to the dataset.
+        let isImporting = imports.jobs.values.contains { $0.isRunning && $0.dataset == id.dataset }
+        if clusterVersion >= 7, isImporting { return }
         if dataset(id.dataset)?.isProvisional == true, catalog.holdsNoData(id.dataset) {
             deleteDataset(id.dataset)
         }

@@ -16,21 +16,38 @@ extension PinsetState {
     }
 
     /// Why the content of an open upload must not be acknowledged now. Prefers a failed shard.
-    package func unreadableShard(ofUpload id: UploadID) -> UnreadableShard? {
+    ///
+    /// - Parameter sharesLayers: Whether its version lists the layers of its base.
+    package func unreadableShard(ofUpload id: UploadID, sharesLayers: Bool = false)
+        -> UnreadableShard?
+    {
         let down = downPeers
-        guard !down.isEmpty, let options = uploads[id]?.options else { return nil }
-        let isEdit = mayReuseUnreadableShards(options)
+        guard !down.isEmpty, let upload = uploads[id] else { return nil }
         let failed = failedDisks
         var offline: UnreadableShard?
-        for (number, shard) in shards(ofUpload: id).enumerated() {
+        for (number, shard) in acknowledgedShards(of: upload, sharesLayers).enumerated() {
             guard strength(of: shard, offline: down) == 0 else { continue }
-            if isEdit, shard.uses.contains(where: { !openUploads.contains($0.upload) }) { continue }
             guard strength(of: shard, offline: failed) > 0 else {
                 return UnreadableShard(number: number, isOnlyOffline: false)
             }
             offline = offline ?? UnreadableShard(number: number, isOnlyOffline: true)
         }
         return offline
+    }
+
+    /// The shards with the content that the client has supplied, and may delete after a success.
+    private func acknowledgedShards(of upload: UploadRecord, _ sharesLayers: Bool) -> [ShardRecord]
+    {
+        let listed = shards(ofUpload: upload.id)
+        guard mayReuseUnreadableShards(upload.options) else {
+            return listed + (sharesLayers ? upload.baseLayers.flatMap { shards(ofUpload: $0) } : [])
+        }
+        let new = listed.filter { $0.uses.allSatisfy { openUploads.contains($0.upload) } }
+        // The writes to the draft of an import are acknowledged only by its commit.
+        guard upload.options.request?.commitsDraft == true,
+            let draft = draft(writtenWith: upload.options), draft.id.isImport
+        else { return new }
+        return new + draft.writes.flatMap(\.layers).flatMap { shards(ofUpload: $0) }
     }
 
     /// An edit passes stored shards on as they are, so that damaged data can still be committed and

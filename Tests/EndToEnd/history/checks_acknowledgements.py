@@ -4,12 +4,14 @@ import threading
 
 from calls import Refused, call
 from catalog import mark
-from client import INTERRUPTED, Client
+from client import INTERRUPTED, REFUSED, Client
 from cluster import MIB
 from daemon import eventually, expect
 from disks.servers import server
 from forms import random_bytes
 from history.links import Link
+from imports.checks_repeats import hold
+from imports.sources import Importer, Source, settings
 from release_fixtures import require_tokens
 from s3_clients import listening
 from s3_requests import S3Client
@@ -69,21 +71,21 @@ def s3_acknowledges_no_object_on_failed_disks(bench):
         restore(daemon, failed)
 
 
-def hold_completion(link):
+def hold_completion(link, marker=COMPLETION):
     """Returns two events: the request that completes an upload has arrived, and it may pass."""
     arrived, passes = threading.Event(), threading.Event()
 
-    def hold(data):
-        if COMPLETION in data:
+    def delay(data):
+        if marker in data:
             arrived.set()
             passes.wait()
         return 0
-    link.on_request = hold
+    link.on_request = delay
     return arrived, passes
 
 
-def source_of(bench, label):
-    files = {f'f{number}': random_bytes(f'{label} {number}', MIB) for number in range(17)}
+def source_of(bench, label, count=17):
+    files = {f'f{number}': random_bytes(f'{label} {number}', MIB) for number in range(count)}
     return synchronize(bench.directory / label, files), files
 
 
@@ -104,6 +106,46 @@ def the_client_sends_the_shards_of_failed_disks_again(bench):
             client.run('commit', '--if-pending', 'data')
             daemon.expect_files('data', files)
             restore(daemon, failed)
+
+
+@expects_errors(CORRUPTION, DISK_FAULTS)
+@mark('ci')
+def the_client_sends_the_shards_of_its_streams_again(bench):
+    """The disks fail after the last upload has taken over those shards."""
+    source, files = source_of(bench, 'streams', 34)
+    with server(bench, 6, '--erasure', '2+1', environment=SETTINGS) as daemon:
+        link = Link(daemon.api.port)
+        arrived, passes = hold_completion(link, b'Upload-Root: ')
+        command = Client(bench, API('127.0.0.1', link.port)).start('add', '--name', 'data', source)
+        eventually(arrived.is_set, 'the upload does not reach its end')
+        failed = fail_holders(daemon, 8)
+        passes.set()
+        expect('continuing upload' in (notices := command.end()[1]), 'the client says: %s', notices)
+        daemon.expect_files('data', files)
+        restore(daemon, failed)
+
+
+@expects_errors(CORRUPTION, DISK_FAULTS, 'an import has failed')
+@mark('ci')
+def an_import_commits_no_data_on_failed_disks(bench):
+    files = {name: random_bytes(name, 70_000) for name in 'ab'}
+    with Source(files) as source:
+        environment = SETTINGS | settings(bench, source.url, 's3://b', unit_size='64KiB', workers=1)
+        with server(bench, 6, '--copies', 1, environment=environment) as daemon:
+            client = Importer(bench, daemon)
+            hold(source, 'b')
+            job = client.detach('s3://b/', 'set')
+            eventually(lambda: 'b' in source.fetched(), 'the import does not reach the second object')
+            disk, = (
+                disk for disk in daemon.disks if any(files['a'] in path.read_bytes() for path in disk.shard_paths))
+            identity = disk.id
+            disk.unmount()
+            daemon.expect_disks('failed', [identity])
+            source.released.set()
+            client.watch(job, status=REFUSED)
+            client.job('s3://b/', 'set')
+            daemon.expect_files('set', files)
+            restore(daemon, [disk])
 
 
 def a_rerun_stores_again_what_was_removed_since(bench):
@@ -139,4 +181,5 @@ def a_rerun_stores_again_what_was_removed_since(bench):
 
 CHECKS = [
     s3_acknowledges_no_object_on_failed_disks, the_client_sends_the_shards_of_failed_disks_again,
+    the_client_sends_the_shards_of_its_streams_again, an_import_commits_no_data_on_failed_disks,
     a_rerun_stores_again_what_was_removed_since]
