@@ -1,3 +1,4 @@
+import AsyncHTTPClient
 import IngestAPI
 import NIOHTTP1
 
@@ -76,8 +77,30 @@ extension ServiceClient {
     package func removeDataset(
         _ dataset: DatasetAddress, undoWindow: String?
     ) async throws -> [CatalogVersion] {
-        try await removing(keepingFor: undoWindow) {
-            try await versionLines(.DELETE, dataset, [], $0)
+        var seen = try await removalTag(of: dataset)
+        while true {
+            do {
+                return try await removing(keepingFor: undoWindow) {
+                    try await versionLines(.DELETE, dataset, [], $0, ifMatch: seen)
+                }
+            } catch let error as ClientError where error.errorCode == .versionConflict {
+                // The command is still running, so it also takes a concurrent version.
+                let current = try await removalTag(of: dataset)
+                guard current != seen else { throw error }
+                seen = current
+            }
+        }
+    }
+
+    /// What the name means now, so that a delayed removal cannot take later versions.
+    private func removalTag(of dataset: DatasetAddress) async throws -> String? {
+        do {
+            let entry = try await catalogEntry(dataset)
+            return CatalogEntry.removalTag(created: entry.created, lastVersion: entry.lastVersion)
+        } catch ClientError.refused(let document) where document.status < 500 {
+            // The removal reports the cause, with its released code.
+            guard document.status == 404 else { return nil }
+            return CatalogEntry.removalTag(created: .zero, lastVersion: 0)
         }
     }
 
@@ -167,18 +190,21 @@ extension ServiceClient {
     }
 
     private func versionLines(
-        _ method: HTTPMethod, _ dataset: DatasetAddress, _ below: [String], _ query: [QueryItem]
+        _ method: HTTPMethod, _ dataset: DatasetAddress, _ below: [String], _ query: [QueryItem],
+        ifMatch: String? = nil
     ) async throws -> [CatalogVersion] {
-        try await body(method, dataset, below, query).split(separator: UInt8(ascii: "\n")).map {
-            try decoded(Array($0))
-        }
+        let lines = try await body(method, dataset, below, query, ifMatch: ifMatch)
+        return try lines.split(separator: UInt8(ascii: "\n")).map { try decoded(Array($0)) }
     }
 
     private func body(
-        _ method: HTTPMethod, _ dataset: DatasetAddress, _ below: [String], _ query: [QueryItem]
+        _ method: HTTPMethod, _ dataset: DatasetAddress, _ below: [String], _ query: [QueryItem],
+        ifMatch: String? = nil
     ) async throws -> [UInt8] {
         let query = Self.items(["owner": dataset.owner]) + query
-        return try await call(request(method, try Self.path(dataset, below), query)).bytes
+        var request = request(method, try Self.path(dataset, below), query)
+        if let ifMatch { request.headers.replaceOrAdd(name: "If-Match", value: ifMatch) }
+        return try await call(request).bytes
     }
 
     private func allPages<Value: Decodable>(

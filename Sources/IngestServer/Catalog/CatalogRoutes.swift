@@ -251,6 +251,7 @@ struct CatalogRoutes: Sendable {
     private func remove(_ call: APICall, _: CatalogParameters) async throws -> Response {
         let end = try await editor.end(ofUndoWindow: editor.undoWindow(of: call), for: call.token)
         let dataset = try await datasetToRemove(call)
+        try call.checkHasSeen(dataset)
         let claims = try await editor.allVersions(of: dataset).filter { $0.isLive || end == nil }
         let documents = try await documents(of: claims).map { $0.removed(until: end) }
         try await editor.performRemoval(

@@ -1,5 +1,7 @@
 import HTTPTypes
 import Hummingbird
+import IngestAPI
+import Pinset
 
 extension APICall {
     /// The number in `If-Match`, with which a client names the version or draft that it has seen.
@@ -10,5 +12,18 @@ extension APICall {
             text.hasSuffix("\"")
         else { return nil }
         return Int(text.dropFirst().dropLast())
+    }
+
+    /// Refuses a removal whose client has seen another dataset of this name, or fewer versions.
+    func checkHasSeen(_ dataset: Dataset) throws {
+        guard let seen = request.headers[.ifMatch], seen.hasPrefix(CatalogEntry.removalTagPrefix)
+        else { return }
+        let created = WallTime(milliseconds: dataset.createdAt.millisecondsSinceEpoch)
+        guard seen != CatalogEntry.removalTag(created: created, lastVersion: dataset.lastNumber)
+        else { return }
+        throw Problem(
+            .versionConflict,
+            "the dataset '\(dataset.name)' has changed since the request was made; nothing was "
+                + "removed, so check `ingest-cli versions` and repeat the command")
     }
 }

@@ -844,6 +844,7 @@ paths:
       security: [{token: [manage]}]
       parameters:
         - *keepFor
+        - {name: If-Match, in: header, description: 'dataset/CREATED/LAST_VERSION in quotes, with those fields of the dataset. If one of them differs, the response is 409 version-conflict', schema: {type: string}}
       responses:
         "200": &catalogVersions
           description: One CatalogVersion per line, newest first.

@@ -7,11 +7,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 from calls import call, with_token
 from catalog import mark
+from client import LOCAL, REFUSED, Client
 from cluster import MIB, Cluster, copies
 from cluster_version import expect_newest_version
 from daemon import eventually, expect
 from durability.concurrent_writes import listen_on
 from forms import random_bytes
+from history.links import Link
 from release_fixtures import as_holder_of, require_tokens
 from uploads.checks_resume import Resumable
 from wire import Exchange
@@ -121,6 +123,25 @@ def a_revocation_ends_the_uploads_that_wait(bench):
         expect(with_token(coordinator, local).request('HEAD', kept.path).status == 200, 'the other upload has ended')
 
 
+def a_delayed_removal_takes_no_later_version_or_dataset(bench):
+    """The request waits in a proxy, so the daemon cannot tell that it is late."""
+    (source := bench.directory / 'file').write_text('first')
+    with bench.daemon() as daemon:
+        client, link, held = Client(bench, daemon.api), Link(daemon.api.port), []
+        link.on_request = lambda data: held.append(data) if data.startswith(b'DELETE') else 0
+        client.add('--name', 'set', source)
+        client.run('dataset', 'rm', '--now', 'set', address=f'http://127.0.0.1:{link.port}', status=(LOCAL, REFUSED))
+        for content in 'a later version', 'a later dataset':
+            source.write_text(content)
+            client.add('--name', 'set', source)
+            with daemon.api.connect() as connection, connection.makefile('rb') as stream:
+                connection.sendall(held[0])
+                expect(b' 409 ' in (line := stream.readline()), 'the removal of %s got %s', content, line)
+            expect(client.run('cat', 'set')[0] == content, '%s was removed', content)
+            client.run('dataset', 'rm', '--now', 'set')
+
+
 CHECKS = [
+    a_delayed_removal_takes_no_later_version_or_dataset,
     a_stalled_daemon_drops_only_the_writes_of_closed_connections,
     a_peer_that_was_marked_down_applies_no_earlier_request, a_revocation_ends_the_uploads_that_wait]
