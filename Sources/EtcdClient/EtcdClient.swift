@@ -246,7 +246,7 @@ package final class EtcdClient: Sendable {
             }
         } catch {
             if Task.isCancelled { throw CancellationError() }
-            let cause = String(describing: error)
+            let cause = EtcdError.cause(of: error)
             throw Self.neverConnected(error)
                 ? EtcdError.unreachable(cause: cause) : EtcdError.noAnswer(cause: cause)
         }
@@ -275,7 +275,7 @@ package final class EtcdClient: Sendable {
             return try await response.body.collect(upTo: Self.answerByteCountLimit)
         } catch {
             if Task.isCancelled { throw CancellationError() }
-            throw EtcdError.noAnswer(cause: String(describing: error))
+            throw EtcdError.noAnswer(cause: EtcdError.cause(of: error))
         }
     }
 
@@ -301,6 +301,14 @@ package enum EtcdError: Error, Equatable, Sendable, CustomStringConvertible {
         case .unreachable, .refused: false
         case .noAnswer, .malformed: true
         }
+    }
+
+    /// Describes an error of the transport. Those of TLS list source files of the library.
+    static func cause(of error: any Error) -> String {
+        let text = String(describing: error)
+        guard let marker = text.range(of: "OPENSSL_internal:") else { return text }
+        let reason = text[marker.upperBound...].prefix { $0.isLetter || $0.isNumber || $0 == "_" }
+        return "the TLS connection failed with \(reason)"
     }
 
     package var cause: String {

@@ -63,7 +63,7 @@ package struct EtcdEvents: AsyncSequence, Sendable {
                     received.writeBuffer(&piece)
                 } catch {
                     if Task.isCancelled { throw CancellationError() }
-                    throw EtcdError.noAnswer(cause: String(describing: error))
+                    throw EtcdError.noAnswer(cause: EtcdError.cause(of: error))
                 }
             }
         }

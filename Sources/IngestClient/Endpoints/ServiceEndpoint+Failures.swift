@@ -114,6 +114,9 @@ extension ServiceEndpoint {
                 remedy:
                     "use a name that it lists, or add this one on the server with ingestd tls renew"
             )
+        case BoringSSLError.unknownError([]) where configuration.caFile == nil:
+            return ClientError.insecure(
+                address: address, reason: "this system has no CA certificates")
         case let error as NIOSSLError:
             return ClientError.insecure(address: address, reason: Self.shortReason(error))
         default:

@@ -30,6 +30,6 @@ package struct FetchSettings: Sendable {
         // The library's error says no more than the message below.
         guard let certificates = try? NIOSSLCertificate.fromPEMFile(caFile), !certificates.isEmpty
         else { throw Invalid(description: "pin.ca-file \(caFile) has no readable PEM certificate") }
-        tls.additionalTrustRoots = [.certificates(certificates)]
+        tls.alsoTrust(certificates)
     }
 }

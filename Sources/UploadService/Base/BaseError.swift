@@ -38,7 +38,7 @@ package enum BaseError: CodedError, Equatable {
         case .blockMissing(let cid):
             "block \(cid) is neither in the CAR nor in a reusable shard of the base; request the "
                 + "base's blocks again and repeat the upload"
-        case .changed: "the index of the base has changed since the upload opened"
+        case .changed: "stored shards that the upload reuses have changed or cannot be read"
         }
     }
 }

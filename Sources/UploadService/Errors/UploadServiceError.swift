@@ -103,7 +103,8 @@ package enum UploadServiceError: CodedError, Equatable {
             "this token has \(count) uploads in progress, which is its share of api.max-uploads; "
                 + "retry later"
         case .tokenRevoked(let owner): "token \(owner) was revoked"
-        case .notFound(let id): "upload \(id) was not found; its record may have expired"
+        case .notFound(let id):
+            "upload \(id) was not found; it belongs to another owner, or its record has expired"
         case .stillOpening(let id): "upload \(id) is still being opened; retry shortly"
         case .complete(let id, let root): "upload \(id) is complete; its root is \(root)"
         case .aborted(let id, let reason): "upload \(id) was aborted: \(reason)"

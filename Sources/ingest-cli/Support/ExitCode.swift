@@ -43,8 +43,9 @@ struct CommandOutcome: Error {
             let outcome = CommandOutcome(cause)
             self.init(
                 outcome.code,
-                "\(outcome.message ?? "the output was closed"); upload \(upload) is still open; run "
-                    + "the same command to resume, or ingest-cli uploads abort \(upload) to discard it"
+                "\(outcome.message ?? "the output was closed"); upload \(upload) is kept, and may "
+                    + "be complete if all of it was sent; run the same command to resume, or "
+                    + "ingest-cli uploads abort \(upload) to discard it"
             )
         case let closed as OutputClosed where closed.isByReader: self.init(.local, nil)
         case let closed as OutputClosed: self = CommandOutcome(closed.cause)

@@ -1,6 +1,7 @@
 import Foundation
 import ImportService
 import IngestAPI
+import IngestServer
 import NIOSSL
 
 extension Setting {
@@ -52,7 +53,7 @@ extension SettingValues {
                 throw ConfigurationError.value(
                     .importAuthority, given: path, allowed: "a readable file of PEM certificates")
             }
-            settings.tls.additionalTrustRoots = [.certificates(certificates)]
+            settings.tls.alsoTrust(certificates)
         }
         let environment = ProcessInfo.processInfo.environment
         settings.environment = environment.filter { $0.key.hasPrefix("AWS_") || $0.key == "HOME" }

@@ -2,6 +2,7 @@
 import contextlib
 import http.server
 import json
+import os
 import ssl
 import threading
 
@@ -170,6 +171,9 @@ def an_https_source_needs_a_trusted_certificate(bench):
         expect(job['state'] == 'failed' and not gateway.requests, 'an untrusted source was used: %s', job)
         expect_report(job['error'], gateway.url, 'pin.ca-file')
         daemon.environment |= {'INGESTD_PIN_CA_FILE': str(authority[0]), 'INGESTD_PIN_TIMEOUT': '60s'}
+        if os.geteuid() == 0:
+            # The file must suffice on a system without CA certificates.
+            daemon.prefix = 'unshare', '--mount', 'sh', '-c', 'mount -t tmpfs none /etc/ssl && exec "$@"', 'sh'
         daemon.restart()
         gateway.order, gateway.sends_close_notify = [], False
         job = submit(daemon.api, gateway.root)

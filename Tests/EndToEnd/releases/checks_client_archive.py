@@ -155,6 +155,8 @@ def expect_licenses(system):
 def expect_tls_and_names(system, daemon):
     system.port = daemon.api.port
     (system.home / 'token').write_text((daemon.directory / 'admin.token').read_text())
+    error = system.run('peers', status=LOCAL)[1]
+    expect('no CA certificates' in error, 'a system without certificates is reported as: %s', error)
     # An authority that did not sign the daemon's certificate.
     key = '-newkey', 'ed25519', '-nodes', '-keyout', os.devnull
     output_of('openssl', 'req', '-x509', *key, '-subj', '/CN=other', '-out', system.root / RED_HAT_CA_FILE)
