@@ -6,6 +6,7 @@ import subprocess
 import sys
 
 from catalog import mark
+from cluster_version import expect_newest_version
 from daemon import expect
 from fixtures import EXTERNAL_FIXTURES
 
@@ -46,6 +47,13 @@ def import_vectors_give_kubos_roots(bench):
         daemon.expect_empty()
 
 
+@mark('full', release_build=True)
+def large_vectors_give_kubos_roots_with_one_stream_and_eight(bench):
+    with bench.daemon() as daemon:
+        expect_newest_version(daemon)
+        run_script(bench, 'stream_vectors.py', [str(bench.options.cli), daemon.api.url], least=14)
+
+
 @mark('ci')
 def shards_are_those_of_ipfs_cluster(bench):
     with bench.daemon() as daemon:
@@ -84,4 +92,4 @@ def ordinary_inputs_work(bench):
 
 CHECKS = [
     import_vectors_give_kubos_roots, shards_are_those_of_ipfs_cluster, bad_inputs_are_answered_and_leave_nothing,
-    small_bad_inputs_are_rejected, ordinary_inputs_work]
+    small_bad_inputs_are_rejected, ordinary_inputs_work, large_vectors_give_kubos_roots_with_one_stream_and_eight]

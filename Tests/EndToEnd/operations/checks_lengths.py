@@ -2,11 +2,13 @@
 import os
 import pathlib
 import re
+import ssl
 import urllib.parse
 
 from catalog import mark
 from daemon import eventually, expect
 from datasets.checks_edits import put
+from disks.servers import Servers
 from manual import REPOSITORY
 from ports import free_port
 from s3_clients import listening
@@ -23,6 +25,7 @@ S3_PARAMETERS = (
 HEADERS = (
     'Accept Accept-Encoding Authorization Cache-Control Content-Encoding Content-MD5 Content-Type Cookie Forwarded '
     'Idempotency-Key If-Match If-Modified-Since If-None-Match If-Range Origin Range Traceparent Upload-Continues '
+    'Upload-Joins Upload-Renew '
     'Upload-Lease Upload-Metadata X-Forwarded-Prefix X-Request-Id x-amz-copy-source x-amz-copy-source-range '
     'x-amz-meta-a x-amz-object-attributes x-amz-tagging x-amz-trailer').split()
 # Replaced by the long value.
@@ -66,6 +69,20 @@ def gateway_requests(root):
     yield from (('GET', f'/ipfs/{root}/a', header) for header in HEADERS)
 
 
+def peer_requests():
+    """Each field in braces is long once, and has the value in its braces otherwise."""
+    upload, cid = '{' + '0' * 32 + '}', '{bafkqaaa}'
+    for method, template in (
+            ('GET', '/peer/{audit}/{1}'), ('GET', f'/peer/blocks/{cid}?index={{0}}'),
+            ('POST', f'/peer/records/{upload}?index={{0}}'), ('POST', '/peer/writes?index={0}'),
+            ('PUT', f'/peer/uploads/{upload}/shards/{{0}}?shard={cid}&blocks={{1}}&version={{0}}&index={{0}}'
+                    '&attempt={0}&disk={d}'),
+            ('GET', f'/peer/api/uploads/{upload}')):
+        for field in re.finditer(r'\{\w+\}', template):
+            yield method, re.sub('[{}]', '', template[:field.start()] + MARK + template[field.end():]), None
+    yield from (('PATCH', f'/peer/api/uploads/{upload[1:-1]}', header) for header in HEADERS)
+
+
 def cpu_seconds(daemon):
     fields = pathlib.Path(f'/proc/{daemon.process.pid}/stat').read_text().rpartition(')')[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf('SC_CLK_TCK')
@@ -99,22 +116,37 @@ def long_names_parameters_and_headers_cost_little(bench):
         requests += [(gateway, *request) for request in gateway_requests(root)]
         requests = bench.sample(requests, reduced=20)
         requests += [(s3, 'GET', target + MARK, None) for target in ('/', '/data?marker=', '/data?prefix=')]
-        values = [(separator, length) for separator in SEPARATORS for length in LENGTHS]
-        problems, peak = [], daemon.peak_memory
-        for api, method, target, header in requests:
-            # The reduced form keeps the places and the values that have been expensive.
-            chosen = bench.scaled([(one, LENGTHS[-1]) for one in SEPARATORS], reduced=[('-', 64_000), ('a/', 64_000)])
-            for separator, length in chosen + bench.random.sample(values, bench.scaled(5, reduced=1)):
-                before = cpu_seconds(daemon)
-                status = send(api, method, target, header, 'a' + (separator * length)[:length - 2] + 'b')
-                cost, growth = cpu_seconds(daemon) - before, daemon.peak_memory - peak
-                peak += growth
-                if cost > CPU_SECONDS or growth > GROWTH_BYTES or status == 500:
-                    problems.append(
-                        f'{method} {target!r} {header} with {length} bytes of {separator!r}: status {status}, '
-                        f'{cost:.1f} s, {growth >> 20} MiB')
-        expect(not problems, '%d requests are expensive:\n%s', len(problems), '\n'.join(problems[:40]))
-        bench.note = f'{len(requests)} places'
+        expect_cheap(bench, daemon, requests)
 
 
-CHECKS = [long_names_parameters_and_headers_cost_little]
+@mark('full', reduced=True)
+def long_values_on_the_peer_port_cost_little(bench):
+    with Servers(bench, peers=1, disks=1) as cluster:
+        peer, context = cluster.peers[0], ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.load_cert_chain(peer.directory / 'etcd/cert.pem', peer.directory / 'etcd/key.pem')
+        api = API('127.0.0.1', int(peer.address.rpartition(':')[2]), tls=context)
+        expect(send(api, 'GET', '/peer/applied', None, '') == 200, 'the certificate is not that of a member')
+        expect_cheap(bench, peer, bench.sample([(api, *request) for request in peer_requests()], reduced=10))
+
+
+def expect_cheap(bench, daemon, requests):
+    values = [(separator, length) for separator in SEPARATORS for length in LENGTHS]
+    problems, peak = [], daemon.peak_memory
+    for api, method, target, header in requests:
+        # The reduced form keeps the places and the values that have been expensive.
+        chosen = bench.scaled([(one, LENGTHS[-1]) for one in SEPARATORS], reduced=[('-', 64_000), ('a/', 64_000)])
+        for separator, length in chosen + bench.random.sample(values, bench.scaled(5, reduced=1)):
+            before = cpu_seconds(daemon)
+            status = send(api, method, target, header, 'a' + (separator * length)[:length - 2] + 'b')
+            cost, growth = cpu_seconds(daemon) - before, daemon.peak_memory - peak
+            peak += growth
+            if cost > CPU_SECONDS or growth > GROWTH_BYTES or status == 500:
+                problems.append(
+                    f'{method} {target!r} {header} with {length} bytes of {separator!r}: status {status}, '
+                    f'{cost:.1f} s, {growth >> 20} MiB')
+    expect(not problems, '%d requests are expensive:\n%s', len(problems), '\n'.join(problems[:40]))
+    bench.note = f'{len(requests)} places'
+
+
+CHECKS = [long_names_parameters_and_headers_cost_little, long_values_on_the_peer_port_cost_little]

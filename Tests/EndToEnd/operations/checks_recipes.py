@@ -1,6 +1,8 @@
 """The manual's proxies, as it prints them, during routine work."""
 
+import contextlib
 import re
+import time
 
 from calls import bearer
 from catalog import mark
@@ -10,11 +12,12 @@ from daemon import eventually, expect
 from disks.secure_servers import SecureServers
 from edit_model.faults import start_all
 from forms import random_bytes
+from history.checks_late_writes import frozen
 from nginx import behind_recipe
 from operations.balancer import Balanced
 from operations.checks_rotation import Writes, repeating
 from operations.rotation import Rotation
-from wire import API
+from wire import API, WireError
 
 WARNING, ABSENCE = re.compile(r'^\S+ (warning|error|critical) '), 'peer is down'
 
@@ -102,7 +105,38 @@ def only_the_probe_for_writes_fails_without_quorum(bench):
         expect(api.get('/readyz').status == 200, 'an isolated server does not serve reads')
 
 
+@mark('full', release_build=True)
+def a_frozen_or_dead_server_leaves_the_load_balancer_and_a_restart_is_quick(bench):
+    (source := bench.directory / 'file').write_bytes(random_bytes('restart', 20 * MIB))
+    with SecureServers(bench) as cluster, Balanced(cluster) as balanced:
+        server, port = cluster.peers[0], next(iter(balanced)).api.port
+        api, seconds = API('127.0.0.1', port, tls=server.tls, timeout=2), {}
+
+        def serves_every_request():
+            with contextlib.suppress(WireError):
+                return all(api.get('/readyz').status == 200 for _ in range(9))
+
+        def measure(title, action):
+            start = time.monotonic()
+            action()
+            seconds[title] = round(time.monotonic() - start, 1)
+
+        add = Client(bench, server.api).start('add', '--limit-upload', '1MB', source)
+        eventually(lambda: server.api.get_lines('/uploads'), 'the upload does not start')
+        measure('stop under an upload', server.stop)
+        start_all(cluster)
+        add.end()
+        with frozen(server):
+            measure('frozen', lambda: eventually(serves_every_request, 'a frozen server gets requests'))
+        start_all(cluster)
+        cluster.peers[1].kill()
+        measure('dead', lambda: eventually(serves_every_request, 'a dead server gets requests'))
+        expect(max(seconds.values()) < 30 and seconds['stop under an upload'] < 15, 'the seconds are %s', seconds)
+        bench.note = f'seconds: {seconds}'
+
+
 CHECKS = [
+    a_frozen_or_dead_server_leaves_the_load_balancer_and_a_restart_is_quick,
     the_nginx_recipe_keeps_the_slash_in_a_name,
     transfers_through_the_load_balancer_outlast_a_rotation,
     a_healthy_cluster_logs_no_warning,
