@@ -102,9 +102,14 @@ private struct DamageTrial {
             try await api.edit("/drafts/commit?name=\(name)&draft=job")
         }
         let lost = try await unreadable(of: files)
-        #expect(Set(listed) == lost, "\(name)")
+        // A directory whose node is lost stands for its files, whose names are unknown.
+        let covered = listed.flatMap { path in
+            files.keys.filter { $0 == path || $0.hasPrefix(path + "/") }
+        }
+        #expect(Set(covered) == lost, "\(name)")
         if !lost.isEmpty {
-            try await api.edit("/edits/remove?name=\(name)" + lost.map { "&path=\($0)" }.joined())
+            let paths = listed.map { "&path=\($0)" }.joined()
+            try await api.edit("/edits/remove?name=\(name)" + paths)
         }
         try await heal()
         // The salvaged files no longer depend on the damaged shard.
