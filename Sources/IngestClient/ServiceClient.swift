@@ -194,6 +194,7 @@ package final class ServiceClient: Sendable {
         acceptsFailure: Bool = false
     ) async throws -> HTTPClientResponse {
         var (endpoint, attemptsLeft) = (await selector.select(), selector.endpoints.count)
+        var handshakes = Retries(patience: .seconds(5), waitsForService: true)
         while true {
             do {
                 return try await endpoint.execute(
@@ -214,6 +215,11 @@ package final class ServiceClient: Sendable {
                     throw ClientError.unreachable(address: addressList, reason: reason)
                 default: throw error
                 }
+            } catch let error as ClientError {
+                // A load balancer passes connections to a stopping server until its next probe.
+                guard case .connectionLost(_, ServiceEndpoint.cutHandshake) = error, !isStreamed
+                else { throw error }
+                try await handshakes.wait(after: error)
             }
         }
     }

@@ -186,10 +186,14 @@ package final class PeerClient: PeerNetwork {
         } catch {
             if Task.isCancelled { throw CancellationError() }
             let cause = String(describing: error)
+            // The errors of the TLS library list its source files.
+            let plain = [
+                ("CERTIFICATE_VERIFY_FAILED", "its certificate was not issued with this secret"),
+                ("UNKNOWN_CA", "it does not trust this secret"),
+                ("SSL", "the TLS connection failed"),
+            ]
             throw PeerError.notJoined(
-                address,
-                cause: cause.contains("CERTIFICATE_VERIFY_FAILED")
-                    ? "its certificate was not issued with this secret" : cause)
+                address, cause: plain.first { cause.contains($0.0) }?.1 ?? cause)
         }
     }
 

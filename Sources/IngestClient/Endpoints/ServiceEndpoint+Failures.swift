@@ -67,6 +67,9 @@ extension ServiceEndpoint {
         .internalServerError, .badGateway, .serviceUnavailable, .gatewayTimeout,
     ]
 
+    /// The reason of a `connectionLost` before which no request was sent.
+    static let cutHandshake = "closed by the server during the TLS handshake"
+
     private static func shortReason(_ error: NIOSSLError) -> String {
         let text = "\(error)"
         return text.contains("CERTIFICATE_VERIFY_FAILED")
@@ -102,8 +105,7 @@ extension ServiceEndpoint {
         case NIOSSLError.uncleanShutdown:
             return ClientError.connectionLost(address: address, reason: "closed by the server")
         case NIOSSLError.handshakeFailed(.sslError([.eofDuringHandshake])):
-            return ClientError.connectionLost(
-                address: address, reason: "closed by the server during the TLS handshake")
+            return ClientError.connectionLost(address: address, reason: Self.cutHandshake)
         case let error as NIOSSLError where "\(error)".contains("WRONG_VERSION_NUMBER"):
             return ClientError.badAddress(address, reason: "this port does not use TLS")
         case let error as HTTPParserError where error != .invalidEOFState:
@@ -114,7 +116,8 @@ extension ServiceEndpoint {
                 remedy:
                     "use a name that it lists, or add this one on the server with ingestd tls renew"
             )
-        case BoringSSLError.unknownError([]) where configuration.caFile == nil:
+        case _ where configuration.caFile == nil && "\(error)".contains("unknownError([])"):
+            // The TLS library's error arrives within that of the connection attempts.
             return ClientError.insecure(
                 address: address, reason: "this system has no CA certificates")
         case let error as NIOSSLError:

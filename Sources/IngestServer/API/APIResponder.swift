@@ -215,7 +215,7 @@ package struct APIResponder: HTTPResponder {
     ) async -> Response {
         let problem = await Problem(error).namingDisks(in: resolver.driver)
         // No room is an answer, not a failure, and so is the result of a probe.
-        if problem.code.status >= 500, path != "/readyz",
+        if problem.code.status >= 500, path?.prefix(while: { $0 != "?" }) != "/readyz",
             ![.noSpace, .notImplemented, .readOnly].contains(problem.code)
         {
             log.error(

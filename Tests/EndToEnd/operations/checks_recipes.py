@@ -13,6 +13,7 @@ from disks.secure_servers import SecureServers
 from edit_model.faults import start_all
 from forms import random_bytes
 from history.checks_late_writes import frozen
+from history.links import Link
 from nginx import behind_recipe
 from operations.balancer import Balanced
 from operations.checks_rotation import Writes, repeating
@@ -103,6 +104,16 @@ def only_the_probe_for_writes_fails_without_quorum(bench):
             server.kill()
         eventually(lambda: api.get('/readyz?writes').status == 503, 'an isolated server passes the probe')
         expect(api.get('/readyz').status == 200, 'an isolated server does not serve reads')
+        expect(not any('serves only reads' in line for line in first.log), 'a failed probe is logged')
+
+
+@mark('ci')
+def a_command_outlasts_a_cut_tls_handshake(bench):
+    with SecureServers(bench) as cluster:
+        link, verdicts = Link(cluster.peers[0].port), iter([None, None])
+        link.on_request = lambda _: next(verdicts, 0)
+        listing = cluster.client().run('peers', address=f'https://127.0.0.1:{link.port}')[0]
+        expect(cluster.peers[0].name in listing, 'the peers are %s', listing)
 
 
 @mark('full', release_build=True)
@@ -136,6 +147,7 @@ def a_frozen_or_dead_server_leaves_the_load_balancer_and_a_restart_is_quick(benc
 
 
 CHECKS = [
+    a_command_outlasts_a_cut_tls_handshake,
     a_frozen_or_dead_server_leaves_the_load_balancer_and_a_restart_is_quick,
     the_nginx_recipe_keeps_the_slash_in_a_name,
     transfers_through_the_load_balancer_outlast_a_rotation,
