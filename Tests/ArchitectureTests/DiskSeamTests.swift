@@ -78,6 +78,9 @@ struct DiskSeamTests {
             "ReplicatedLog/StateStore.swift: try pool.writeWithoutTransaction { db in",
             "ReplicatedLog/StateStore+Syncing.swift: try pool.writeWithoutTransaction { try $0.execute(sql: \"PRAGMA synchronous = NORMAL\") }",
         ],
+        "only reads the mount table": [
+            "ClusterCore/Disks/StoragePool.swift: let mounts = try? FileHandle(forReadingAtPath: \"/proc/self/mounts\")?.readToEnd()"
+        ],
         "only reads another state file": [
             "ReplicatedLog/StateStore+AuditRecovery.swift: try DatabaseQueue(path: path, configuration: reading).read { db in",
             "ReplicatedLog/StateStore.swift: try DatabaseQueue(path: path, configuration: reading).read { db -> Int64? in",
