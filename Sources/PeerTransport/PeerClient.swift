@@ -185,16 +185,19 @@ package final class PeerClient: PeerNetwork {
             throw error
         } catch {
             if Task.isCancelled { throw CancellationError() }
-            let cause = String(describing: error)
-            // The errors of the TLS library list its source files.
-            let plain = [
-                ("CERTIFICATE_VERIFY_FAILED", "its certificate was not issued with this secret"),
-                ("UNKNOWN_CA", "it does not trust this secret"),
-                ("SSL", "the TLS connection failed"),
-            ]
-            throw PeerError.notJoined(
-                address, cause: plain.first { cause.contains($0.0) }?.1 ?? cause)
+            throw PeerError.notJoined(address, cause: Self.cause(of: error))
         }
+    }
+
+    /// Replaces the errors of the TLS library, which list its source files.
+    private static func cause(of error: any Error) -> String {
+        let cause = String(describing: error)
+        let plain = [
+            ("CERTIFICATE_VERIFY_FAILED", "its certificate was not issued with this secret"),
+            ("UNKNOWN_CA", "it does not trust this secret"),
+            ("SSL", "the TLS connection failed"),
+        ]
+        return plain.first { cause.contains($0.0) }?.1 ?? cause
     }
 
     /// What a peer answers to a request that was passed on.
@@ -225,7 +228,7 @@ package final class PeerClient: PeerNetwork {
             return Answer(
                 status: Int(response.status.code), headers: response.headers, body: body)
         } catch {
-            throw PeerError.unreachable(peer.peer, cause: String(describing: error))
+            throw PeerError.unreachable(peer.peer, cause: Self.cause(of: error))
         }
     }
 
@@ -277,7 +280,7 @@ package final class PeerClient: PeerNetwork {
             // A hung disk must not count against the other disks of its daemon.
             let culprit = SilentPeers.isStalledRequest(error) ? holder : peer
             if SilentPeers.isSilence(error) { silent.withLock { $0.insert(culprit, at: .now) } }
-            throw PeerError.unreachable(culprit, cause: String(describing: error))
+            throw PeerError.unreachable(culprit, cause: Self.cause(of: error))
         }
     }
 

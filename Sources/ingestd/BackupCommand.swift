@@ -101,6 +101,11 @@ struct RestoreCommand: AsyncParsableCommand {
                 try Backup.copy(name, from: folder, to: directory)
             else { return }
             print("restored \(name)")
+            if name == "cluster.secret" {
+                print(
+                    "if the secret has been rotated since the backup, follow \"Rotate a stopped "
+                        + "daemon\" in the manual before you start the daemon")
+            }
             guard name == APICredentials.tokenFileName else { return }
             print(
                 "warning: every token in the backup's \(name) is valid again; to revoke those that you had "
