@@ -173,13 +173,16 @@ final class UploadSession: BlockSink {
     ///
     /// - Returns: Its bytes, or `nil` if the cluster does not have it.
     func copyStoredBlock(_ cid: CID) async throws -> [UInt8]? {
-        if storedBlocks == nil { storedBlocks = try await reader.open(cid) }
         do {
+            if storedBlocks == nil { storedBlocks = try await reader.open(cid) }
             guard let buffer = try await storedBlocks?.block(cid) else { return nil }
             let bytes = Array(buffer.readableBytesView)
             try await layer.store(cid, bytes)
             return bytes
         } catch BlockReadError.notFound {
+            return nil
+        } catch is BlockUnavailable where inherited != nil {
+            // Its shard was not inherited. The client waits for that shard or sends it again.
             return nil
         }
     }

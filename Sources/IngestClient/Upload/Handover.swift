@@ -23,7 +23,8 @@ struct Predecessor: @unchecked Sendable {
     var isJoinable = false
 }
 
-/// Decides how long a client waits for a coordinator before it continues through another peer.
+/// Decides how long a client waits for a coordinator, or for the holders of its shards, before it
+/// continues without them.
 ///
 /// Continuing reads the source again, so the client first waits for about as long as that would take.
 struct CoordinatorWait {
@@ -34,6 +35,7 @@ struct CoordinatorWait {
     /// `nil` for a source that cannot be read again.
     private let limit: Duration?
     private var start: (since: WallTime, seen: ContinuousClock.Instant)?
+    private var shardsOfflineSince: ContinuousClock.Instant?
 
     /// - Parameter patience: How long the client retries without progress.
     init(patience: Duration, canContinue: Bool) { limit = canContinue ? patience / 2 : nil }
@@ -53,12 +55,29 @@ struct CoordinatorWait {
         let seen = start.flatMap { $0.since == since ? $0.seen : nil } ?? now
         start = (since, seen)
         let waited = max(seen.duration(to: now), .seconds(wallSeconds - since.seconds))
-        let cost = Duration.seconds((status.sealedBytes ?? 0) / Self.assumedBytesPerSecond)
-        if let limit, waited >= min(limit, max(Self.shortestWait, cost)) {
+        if isOver(after: waited, byteCount: status.sealedBytes ?? 0) {
             throw UploadStranded(upload: status.id)
         }
         return .refused(
             ErrorDocument(.unavailable, "the peer that coordinates upload \(status.id) is down"))
+    }
+
+    /// - Throws: A transient error, until the wait for these shards is over.
+    mutating func checkShards(
+        of upload: String, offlineByteCount: UInt64, at now: ContinuousClock.Instant = .now
+    ) throws(ClientError) {
+        guard offlineByteCount > 0 else { return }
+        let since = shardsOfflineSince ?? now
+        shardsOfflineSince = since
+        if isOver(after: since.duration(to: now), byteCount: offlineByteCount) { return }
+        throw .refused(
+            ErrorDocument(.unavailable, "peers that hold shards of upload \(upload) are down"))
+    }
+
+    private func isOver(after waited: Duration, byteCount: UInt64) -> Bool {
+        guard let limit else { return false }
+        let cost = Duration.seconds(byteCount / Self.assumedBytesPerSecond)
+        return waited >= min(limit, max(Self.shortestWait, cost))
     }
 }
 
@@ -105,7 +124,8 @@ extension UploadContext {
     func predecessor(_ upload: String, listsBlocks: Bool, isRerun: Bool = false) async throws
         -> Predecessor?
     {
-        try await retrying {
+        var wait = CoordinatorWait(patience: retries.patience, canContinue: true)
+        return try await retrying {
             var status = try await client.uploadIfKnown(upload)
             while let next = status?.continuedBy { status = try await client.uploadIfKnown(next) }
             if let open = status, let streams = open.streams {
@@ -118,7 +138,7 @@ extension UploadContext {
             do {
                 if listsBlocks {
                     found.blocks = try await .sealed(
-                        in: status.id, client, scratch: workshop.scratch)
+                        in: status.id, client, scratch: workshop.scratch, wait: &wait)
                 }
             } catch let error as ClientError where error.hasEndedPredecessor {
                 return nil

@@ -41,7 +41,10 @@ extension SourceUpload {
             if let error = cause as? ClientError, upload.canReplan(after: error),
                 restartCount < Self.restartLimit
             {
-                context.notify("starting over because the base changed: \(error.cause)")
+                let step =
+                    upload.predecessor == nil
+                    ? "starting over because the base changed" : "listing the stored blocks again"
+                context.notify("\(step): \(error.cause)")
                 // A continued upload may have lost one of its inherited shards instead.
                 if isRetry, upload.predecessor == nil { upload.context.base = .disabled }
                 isRetry = true

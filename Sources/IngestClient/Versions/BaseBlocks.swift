@@ -62,29 +62,35 @@ final class BaseBlocks {
     }
 
     /// The blocks in the sealed shards of an open upload.
-    static func sealed(in upload: String, _ client: ServiceClient, scratch: any ScratchSpace)
-        async throws -> BaseBlocks
-    {
+    ///
+    /// - Parameter wait: Throws while the list lacks shards that are worth waiting for.
+    static func sealed(
+        in upload: String, _ client: ServiceClient, scratch: any ScratchSpace,
+        wait: inout CoordinatorWait
+    ) async throws -> BaseBlocks {
+        let path = APIPath.upload(escaped(upload)) + "/blocks"
+        let response = try await client.execute(client.request(.GET, path))
+        let offline = response.headers.first(name: "Upload-Offline-Bytes").flatMap { UInt64($0) }
+        try wait.checkShards(of: upload, offlineByteCount: offline ?? 0)
         let blocks = none(scratch: scratch)
-        _ = try await blocks.addKeys(at: APIPath.upload(escaped(upload)) + "/blocks", client)
+        try await blocks.addKeys(ContentStream(response.body, client), from: client)
         return blocks
     }
 
     private func download(_ client: ServiceClient) async throws {
-        isComplete = try await addKeys(at: "/bases/\(root)/blocks", client)
+        let response = try await client.execute(client.request(.GET, "/bases/\(root)/blocks"))
+        try await addKeys(ContentStream(response.body, client), from: client)
+        isComplete = response.headers.first(name: "Base-Complete") == "?1"
         isExhaustive = true
     }
 
-    /// - Returns: Whether the service declares the list complete.
-    private func addKeys(at path: String, _ client: ServiceClient) async throws -> Bool {
-        let response = try await client.execute(client.request(.GET, path))
-        var stream = ContentStream(response.body, client)
+    private func addKeys(_ body: ContentStream, from client: ServiceClient) async throws {
+        var stream = body
         partialKey = []
         while let piece = try await stream.next() { try add(piece.withBytes { Array($0) }) }
         guard partialKey.isEmpty else {
             throw ClientError.notUnderstood(address: client.address, what: "a truncated block list")
         }
-        return response.headers.first(name: "Base-Complete") == "?1"
     }
 
     func insert(_ cid: CID) throws { try table.insert(SpillKey(cid.multihashKey32), 0) }

@@ -316,6 +316,7 @@ struct UploadsRoute: Sendable {
         }
         let headers: HTTPFields = [
             .contentType: "application/octet-stream", .cacheControl: "no-store",
+            .uploadOfflineBytes: "\(shards.offlineByteCount)",
         ]
         return Response(status: .ok, headers: headers, body: body).paced(on: call.context.channel)
     }

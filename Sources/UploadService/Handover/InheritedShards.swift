@@ -39,6 +39,8 @@ package struct InheritedShards: Sendable {
 
     private(set) var selection: InheritedSelection
     private(set) var shards: [(position: Int, description: ShardDescription)] = []
+    /// The block bytes of the shards that are excluded only because their peers are down.
+    package private(set) var offlineByteCount = 0
 
     /// Selects the shards that are usable now.
     init(of upload: UploadID, in state: PinsetState) {
@@ -54,6 +56,11 @@ package struct InheritedShards: Sendable {
             }
         }
         self.init(selection, written, in: state)
+        let failed = state.failedDisks
+        for case let cid? in excluded.map({ written[$0] })
+        where state.isReusable(shard: cid, offline: failed) {
+            offlineByteCount += state.shard(cid)?.description.payloadByteCount ?? 0
+        }
     }
 
     /// Repeats an earlier selection.

@@ -309,7 +309,8 @@ paths:
       summary: List the blocks in the sealed shards of one of the caller's open uploads.
       description: >-
         A CAR that continues the upload (see Upload-Continues) may omit the listed leaves. It must contain every
-        directory, symlink and inner file node that is not in its base.
+        directory, symlink and inner file node that is not in its base. Shards whose peers are down are not listed; the
+        header Upload-Offline-Bytes has their size.
       security: [{token: [ingest]}]
       responses:
         "200": {description: 'Multihash keys of 32 bytes each, in no particular order.', content: {application/octet-stream: {schema: {type: string, format: binary}}}}

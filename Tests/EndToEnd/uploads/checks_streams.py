@@ -78,6 +78,33 @@ def streams_continue_when_one_of_their_servers_is_lost(bench):
 
 
 @mark('ci')
+def an_add_waits_for_stored_shards_whose_server_restarts(bench):
+    tree = write_tree(bench.directory / 'tree', files('restart'))
+    with Cluster(bench, peers=2) as cluster, CountingProxy(cluster.peers[0]) as proxy:
+        first, holder = cluster.peers
+        expect_newest_version(first)
+        client, (reached, proceed) = Client(bench, first.api), proxy.stop_at(33 * MIB)
+        command = client.start(
+            'add', '-Q', '--streams', 1, '--shard-size', '3MiB', '--rmin', 1, '--rmax', 1, tree, address=proxy.address)
+        expect(reached.wait(120), 'nothing is sent')
+        eventually(lambda: open_group(first.api, 1)['shards_sealed'] >= 10, 'the shards are not sealed')
+        expect(holder.shard_files(), 'the second server holds no shard')
+        holder.stop()
+        first.expect_states({first.id: 'up', holder.id: 'down'})
+        proceed.set()
+        expect(any(b'hold shards' in line for line in command.process.stderr), 'the client did not wait')
+        # The wait for so few bytes is shorter than a start on a busy machine.
+        command.process.send_signal(signal.SIGSTOP)
+        try:
+            holder.start()
+            cluster.expect_up()
+        finally:
+            command.process.send_signal(signal.SIGCONT)
+        expect(command.end()[0].strip() == client.add('--only-hash', tree), 'the root differs')
+        expect(proxy.sent < (FILE_COUNT + 4) * MIB, '%d bytes were sent', proxy.sent)
+
+
+@mark('ci')
 def streams_store_versions_and_puts_with_compression(bench):
     tree = bench.directory / 'tree'
     write_tree(tree, {'large': b''.join(content[:-300_000] + bytes(300_000) for content in files('one').values())})
@@ -233,6 +260,7 @@ def expect_rerun_reads_the_rest(bench, contents):
 CHECKS = [
     streams_spread_over_the_addresses_and_give_one_root,
     streams_continue_when_one_of_their_servers_is_lost,
+    an_add_waits_for_stored_shards_whose_server_restarts,
     streams_store_versions_and_puts_with_compression,
     a_busy_daemon_gets_fewer_streams_and_a_working_client_keeps_its_lease,
     a_group_of_streams_ends_as_one_upload,
