@@ -9,6 +9,8 @@ package struct LayerRewrite: Equatable, Sendable {
         let liveByteCount: Int
     }
 
+    enum IndexDefect { case missing, lost }
+
     package let options: UploadOptions
     /// Oldest first.
     package let replaced: [UploadID]
@@ -83,11 +85,11 @@ package struct LayerRewrite: Equatable, Sendable {
         holders = stacks
     }
 
-    /// Whether it replaces one layer with an unreadable shard, whose index is missing or lost.
-    func replacesUnindexedLayer(in state: PinsetState) -> Bool {
-        guard holders != nil, !unreadable.isEmpty else { return false }
-        guard let index = state.index(ofLayout: replaced[0]) else { return true }
-        return !state.lostShards(ofLayout: index.upload).isEmpty
+    /// `nil` unless it replaces one layer with an unreadable shard, whose index has a defect.
+    func indexDefect(in state: PinsetState) -> IndexDefect? {
+        guard holders != nil, !unreadable.isEmpty else { return nil }
+        guard let index = state.index(ofLayout: replaced[0]) else { return .missing }
+        return state.lostShards(ofLayout: index.upload).isEmpty ? nil : .lost
     }
 
     /// The commands that list the shards in the open upload. Unlike an add, it does not wait for

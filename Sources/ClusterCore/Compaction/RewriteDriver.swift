@@ -56,20 +56,27 @@ package final class RewriteDriver {
     ) async throws -> UploadID {
         let id = try await open(rewrite.options).plan.upload
         guard !rewrite.shards.isEmpty else { return id }
-        var index: IndexReader?
-        do {
-            index = try await union.index(
-                of: rewrite, newShards: newShards, in: peer, reader: reader)
-        } catch  where error is BlockUnavailable || error is BlockDamaged {
-            // An index of the readable blocks would hide the others if their shard heals, so the
-            // successor of a layer without an index has none either.
-            guard try await peer.driver.read({ rewrite.replacesUnindexedLayer(in: $0) }) else {
-                throw error
-            }
-        }
+        let index = try await index(of: rewrite, with: union, newShards: newShards, reader: reader)
         for command in rewrite.listing(in: id) { try await peer.driver.perform(command) }
         if let index { try await IndexPublisher(peer).publish(index, for: id) }
         return id
+    }
+
+    /// An index of the readable blocks would hide the others if their shard heals, so the successor
+    /// of a damaged layer without an index has none either.
+    private func index(
+        of rewrite: LayerRewrite, with union: IndexUnion, newShards: [CID], reader: BlockReader
+    ) async throws -> IndexReader? {
+        if try await peer.driver.read({ rewrite.indexDefect(in: $0) }) == .missing { return nil }
+        do {
+            return try await union.index(
+                of: rewrite, newShards: newShards, in: peer, reader: reader)
+        } catch  where error is BlockUnavailable || error is BlockDamaged {
+            guard try await peer.driver.read({ rewrite.indexDefect(in: $0) }) == .lost else {
+                throw error
+            }
+            return nil
+        }
     }
 
     /// After a refusal the uploads are still open.

@@ -17,6 +17,8 @@ final class ShardSalvage {
         let shards: [CID: ShardHoldings]
         /// Whether repair may still restore every one of the shards from its corrupt files.
         let hasEnoughFiles: Bool
+        /// Whether a copy of only some blocks is of use. A copy of all heals the holders in any case.
+        let gainsFromPartialCopy: Bool
     }
 
     /// Ends a walk before it has seen every block.
@@ -57,13 +59,13 @@ final class ShardSalvage {
         return state.layersWithUnreadableShards.compactMap { layer in
             let lost = state.lostShards(ofLayout: layer).compactMap(state.shard)
             let holders = state.holders(ofLayer: layer).compactMap(state.salvageableHolder)
-            guard !lost.isEmpty, holders.contains(where: { gains($0, in: state) }) else {
-                return nil
-            }
+            guard !lost.isEmpty, !holders.isEmpty else { return nil }
             let files = lost.map { ($0.description.cid, ShardHoldings(of: $0, in: state)) }
-            return Target(
+            let target = Target(
                 layer: layer, shards: Dictionary(uniqueKeysWithValues: files),
-                hasEnoughFiles: lost.allSatisfy { state.hasEnoughFiles(toRestore: $0) })
+                hasEnoughFiles: lost.allSatisfy { state.hasEnoughFiles(toRestore: $0) },
+                gainsFromPartialCopy: holders.contains { gains($0, in: state) })
+            return target.gainsFromPartialCopy || target.hasEnoughFiles ? target : nil
         }
     }
 
@@ -76,13 +78,9 @@ final class ShardSalvage {
     /// Whether every block can still be read, so that repair probably restores the shards themselves.
     func isRepairLikely() async throws -> Bool {
         guard target.hasEnoughFiles else { return false }
-        var isComplete = true
-        try await forEachBlock { block, _, _ in
-            guard try await remnants.availability(of: block) != .readable else { return }
-            isComplete = false
-            throw WalkEnded()
+        return try await forEachBlock(skipsUnreadable: false) { block, _, _ in
+            guard try await remnants.availability(of: block) == .readable else { throw WalkEnded() }
         }
-        return isComplete
     }
 
     /// Copies as much as the free space allows at once. The new layer is then the next target.
@@ -91,6 +89,7 @@ final class ShardSalvage {
     /// - Throws: Also after a switch, if a holder did not respond.
     func run() async throws -> Bool {
         let isDone = try await RewriteDriver.run(in: peer) { driver in
+            if !target.gainsFromPartialCopy, try await !isRepairLikely() { return }
             try await copyBlocks(with: driver)
             if let writer { try await switchLayer(to: try await writer.seal(), with: driver) }
         }
@@ -107,8 +106,14 @@ final class ShardSalvage {
 
     /// Visits the blocks that the layer's holders need from the lost shards. Nodes come with their
     /// bytes, which an index may have although the shard does not.
-    private func forEachBlock(_ body: (LocatedBlock, ByteBuffer?, LayerHolder) async throws -> Void)
-        async throws
+    ///
+    /// - Parameter skipsUnreadable: Whether to pass over unlisted blocks and unreadable nodes.
+    /// - Returns: `false` if the walk ended early.
+    @discardableResult
+    private func forEachBlock(
+        skipsUnreadable: Bool, _ body: (LocatedBlock, ByteBuffer?, LayerHolder) async throws -> Void
+    )
+        async throws -> Bool
     {
         let seed = UInt64.random(in: 0...UInt64.max)
         let keys = CIDKeys(seed: seed)
@@ -117,8 +122,9 @@ final class ShardSalvage {
         for holder in try await holders().sorted(by: { $0.layers.count < $1.layers.count }) {
             let dataset = try await reader.open(holder.root) { $0.indexedLayers(of: holder.id) }
             do {
-                try await dataset.walk(holder.root, skipsUnlisted: true) { error in
+                try await dataset.walk(holder.root, skipsUnlisted: skipsUnreadable) { error in
                     if (error as? BlockUnavailable)?.isTemporary == true { interruption = error }
+                    guard skipsUnreadable else { throw error }
                 } entering: {
                     try visited.insertIfAbsent(SpillKey(keys.key(of: $0)), 0) == nil
                 } visit: { block, bytes in
@@ -126,12 +132,18 @@ final class ShardSalvage {
                     else { return }
                     try await body(block.location, bytes, holder)
                 }
+            } catch is WalkEnded {
+                return false
+            } catch
+                where !skipsUnreadable
+                && (error is BlockUnavailable || error is BlockDamaged || error is BlockReadError)
+            {
+                return false
             } catch let error as BlockReadError {
                 interruption = error
-            } catch is WalkEnded {
-                return
             }
         }
+        return true
     }
 
     private func copyBlocks(with driver: RewriteDriver) async throws {
@@ -144,7 +156,7 @@ final class ShardSalvage {
                 try await copy(block.cid, bytes, like: holder, with: driver)
             }
         }
-        try await forEachBlock { block, bytes, holder in
+        try await forEachBlock(skipsUnreadable: true) { block, bytes, holder in
             if let bytes { return try await copy(block.cid, bytes, like: holder, with: driver) }
             if block.shard != previous {
                 try await flush()

@@ -74,7 +74,11 @@ final class LayerIndex: Sendable {
         let summary = pinset.layer(layer.id)
         var use = use
         if use.derivation == .unindexedLayers, pinset.holder(layer.id)?.isFlat == true {
-            use.isExact = true
+            // An exact index needs every shard. Without one, the layer that replaces this layout in
+            // a stack gets no index, and so keeps every readable block.
+            use.isExact =
+                pinset.index(ofLayout: layer.id) != nil
+                || pinset.lostShards(ofLayout: layer.id).isEmpty
         }
         self.layer = layer
         self.use = use

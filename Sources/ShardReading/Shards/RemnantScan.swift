@@ -19,20 +19,50 @@ struct RemnantScan {
         self.reader = reader
     }
 
-    func run() async throws -> [ScannedBlock] {
-        let placement = try await reader.placement(of: [shard.cid])
-        guard placement.routes[shard.cid] != nil else { return [] }
+    /// - Parameter absent: The files of which nothing can be read.
+    func run(without absent: Set<StoredFile>) async throws -> [ScannedBlock] {
+        let placements = try await placements(without: absent)
+        guard let preferred = placements.first else { return [] }
         var blocks: [ScannedBlock] = []
         var offset = FragmentLayout.headerByteCount
         while offset < shard.fileByteCount {
             try Task.checkCancellation()
-            let searched = piece(from: offset, byteCount: Self.searchByteCount, placement)
-            var block = try await intactBlock(at: offset, placement)
-            if block == nil { block = try await firstBlock(in: searched, placement) }
+            let searched = piece(from: offset, byteCount: Self.searchByteCount, preferred)
+            let block = try await nextBlock(in: searched, placements)
             if let block { blocks.append(block) }
             offset = block?.location.range.upperBound ?? searched.upperBound
         }
         return blocks
+    }
+
+    /// One for each choice of corrupt files to avoid. The head of a section has no checksum that
+    /// would make a read try other files.
+    private func placements(without absent: Set<StoredFile>) async throws -> [ShardReader.Placement]
+    {
+        var placement = try await reader.placement(of: [shard.cid])
+        guard let corrupt = placement.shards[shard.cid]?.corruptFiles else { return [] }
+        var found: [ShardReader.Placement] = []
+        var search = SuspectSearch()
+        while let excluded = search.next() {
+            placement.conditions.excluded = excluded.union(absent)
+            guard let route = placement.routes[shard.cid] else { continue }
+            found.append(placement)
+            search.suspect(corrupt.intersection(route.files))
+        }
+        return found
+    }
+
+    private func nextBlock(in range: Range<Int>, _ placements: [ShardReader.Placement]) async throws
+        -> ScannedBlock?
+    {
+        for placement in placements {
+            if let block = try await intactBlock(at: range.lowerBound, placement) { return block }
+        }
+        var found: [ScannedBlock] = []
+        for placement in placements {
+            if let block = try await firstBlock(in: range, placement) { found.append(block) }
+        }
+        return found.min { $0.location.offset < $1.location.offset }
     }
 
     private func firstBlock(in range: Range<Int>, _ placement: ShardReader.Placement) async throws

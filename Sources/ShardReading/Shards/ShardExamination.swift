@@ -98,7 +98,8 @@ struct ShardExamination: Sendable {
     func remnants(of sources: ShardSources) async throws -> [ScannedBlock] {
         let findings = try await findings(of: sources)
         if let known = findings.remnants.withLock({ $0 }) { return known }
-        let found = try await RemnantScan(sources.description, reader: shards).run()
+        let found = try await RemnantScan(sources.description, reader: shards).run(
+            without: findings.absent)
         if !isInterrupted { findings.remnants.withLock { $0 = found } }
         return found
     }

@@ -15,18 +15,28 @@ import Testing
 /// Corrupts sectors of a shard's files, alone and beside lost files, and compares the list of lost
 /// files with what can be read.
 struct SectorDamageTests {
-    private static let seeds: ClosedRange<UInt64> = {
-        let text = ProcessInfo.processInfo.environment["DAMAGE_SEEDS"] ?? "1-8"
-        let bounds = text.split(separator: "-").compactMap { UInt64($0) }
-        return bounds[0]...bounds[bounds.count - 1]
-    }()
+    private static let seedsPerDaemon = 12
+    /// Ranges, separated by commas. In layers without an index, seed 32 loses a directory of a first
+    /// version, and seed 138 corrupts the head of a section in only one replica. Seed 234 corrupts
+    /// a single replica outside its blocks.
+    private static let seeds =
+        (ProcessInfo.processInfo.environment["DAMAGE_SEEDS"] ?? "1-8,32,138,234")
+        .split(separator: ",").flatMap { range in
+            let bounds = range.split(separator: "-").compactMap { UInt64($0) }
+            return bounds[0]...bounds[bounds.count - 1]
+        }
 
     @Test func theLostFilesAreThoseThatCannotBeReadAndTheirRemovalHeals() async throws {
         var lossCount = 0
-        try await InProcessAPI.run(diskCount: 4) { api in
-            for seed in Self.seeds {
-                var trial = DamageTrial(api: api, seed: seed)
-                lossCount += try await trial.run()
+        // Removed datasets stay restorable, so each seed would examine all earlier ones again.
+        for start in stride(from: 0, to: Self.seeds.count, by: Self.seedsPerDaemon) {
+            try await InProcessAPI.run(diskCount: 4) { api in
+                for seed in Self.seeds[start...].prefix(Self.seedsPerDaemon) {
+                    var trial = DamageTrial(api: api, seed: seed)
+                    await #expect(throws: Never.self, "seed \(seed)") {
+                        lossCount += try await trial.run()
+                    }
+                }
             }
         }
         #expect(lossCount > 0 || Self.seeds.count < 8, "no seed has lost a file")
@@ -102,6 +112,12 @@ private struct DamageTrial {
             try await api.edit("/drafts/commit?name=\(name)&draft=job")
         }
         let lost = try await unreadable(of: files)
+        if listed == [""] {
+            // Without its root directory, a version has no path that could be kept.
+            #expect(lost.count == files.count, "\(name)")
+            try await api.perform(.delete, "/catalog/\(name)")
+            return lost.count
+        }
         // A directory whose node is lost stands for its files, whose names are unknown.
         let covered = listed.flatMap { path in
             files.keys.filter { $0 == path || $0.hasPrefix(path + "/") }
@@ -111,6 +127,7 @@ private struct DamageTrial {
             let paths = listed.map { "&path=\($0)" }.joined()
             try await api.edit("/edits/remove?name=\(name)" + paths)
         }
+        api.daemon.peer.log.info("\(name), \(origin): removed \(listed)")
         try await heal()
         // The salvaged files no longer depend on the damaged shard.
         for file in stored where FileManager.default.fileExists(atPath: file.path) {
@@ -238,7 +255,7 @@ private struct DamageTrial {
         try await withThrowingTaskGroup(of: Void.self) { group in
             defer { group.cancelAll() }
             group.addTask { try await worker.run() }
-            try await peer.driver.wait(atMost: .seconds(120)) {
+            try await peer.driver.wait(atMost: .seconds(60)) {
                 $0.health(ofRoot: root) == .healthy
             }
         }

@@ -37,7 +37,10 @@ struct InProcessAPI {
         func finish(_ trailingHeaders: HTTPFields?) async throws {}
     }
 
-    private static let log = Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
+    /// `DAEMON_LOG=1` prints the daemon's log.
+    private static let log =
+        ProcessInfo.processInfo.environment["DAEMON_LOG"] == nil
+        ? Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }) : Logger(label: "test")
 
     let daemon: Daemon
     private(set) var responder: APIResponder
