@@ -83,7 +83,8 @@ package struct APIService: Sendable {
             configuredUndoWindow: settings.defaultUndoWindow,
             log: log)
         let requestLog = RequestLog(log: log)
-        let admission = WriteAdmission(presence: peer.liveness.presence)
+        let admission = WriteAdmission(
+            peer: peer.id, driver: driver, presence: peer.liveness.presence)
         listenerServices = ListenerServices(
             maker: maker, reader: content, slots: slots, slabs: slabs, access: access, rates: rates,
             pages: PageGuard(
@@ -100,7 +101,8 @@ package struct APIService: Sendable {
             lockLimit: settings.lockLimit, defaultDraft: settings.defaultDraft)
         let groups: [[Route]] = [
             UploadRoutes(
-                uploads: uploads, maker: maker, slots: slots, metrics: metrics, monitor: monitor
+                uploads: uploads, maker: maker, slots: slots, admission: admission,
+                metrics: metrics, monitor: monitor
             ).routes,
             fetches.routes,
             pins.routes,

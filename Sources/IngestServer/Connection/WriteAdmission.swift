@@ -1,4 +1,6 @@
+import Multiformats
 import PeerRuntime
+import Pinset
 
 /// Decides whether a write may be one that its client has given up (RFC 0042).
 ///
@@ -29,10 +31,16 @@ package struct WriteAdmission: Sendable {
         }
     }
 
+    private static let catchUpTimeout = Duration.seconds(5)
+
+    private let peer: PeerID
+    private let driver: any ReplicatedState
     private let presence: Presence
     private let stalls = StallWatch()
 
-    init(presence: Presence) {
+    init(peer: PeerID, driver: any ReplicatedState, presence: Presence) {
+        self.peer = peer
+        self.driver = driver
         self.presence = presence
         stalls.start()
     }
@@ -58,13 +66,28 @@ package struct WriteAdmission: Sendable {
         ClientConnection.current.map { fence(on: $0, isForwarded: true) }
     }
 
-    private func fence(on connection: ClientConnection, isForwarded: Bool) -> WriteFence {
-        WriteFence(presence: presence) {
-            var evidence = evidence(of: connection)
-            evidence.isForwarded = isForwarded
-            if evidence.isInDoubt { evidence.receivedAt = await connection.lastReceipt() }
-            return evidence.lateness
+    /// Whether the current request may go to another peer, to which it would look like a new one.
+    package func mayForward() async throws -> Bool {
+        guard !WriteFence.current.isEmpty, let connection = ClientConnection.current else {
+            return true
         }
+        // After a stall, this peer may not know yet that it was marked down.
+        if evidence(of: connection).isInDoubt, await !driver.catchUp(within: Self.catchUpTimeout) {
+            return false
+        }
+        let isUp = try await driver.read(.applied) { [peer] in $0.member(peer)?.status == .up }
+        return await lateness(on: connection, isForwarded: false) == nil && isUp
+    }
+
+    private func fence(on connection: ClientConnection, isForwarded: Bool) -> WriteFence {
+        WriteFence(presence: presence) { await lateness(on: connection, isForwarded: isForwarded) }
+    }
+
+    private func lateness(on connection: ClientConnection, isForwarded: Bool) async -> String? {
+        var evidence = evidence(of: connection)
+        evidence.isForwarded = isForwarded
+        if evidence.isInDoubt { evidence.receivedAt = await connection.lastReceipt() }
+        return evidence.lateness
     }
 
     private func evidence(of connection: ClientConnection) -> Evidence {

@@ -33,6 +33,7 @@ struct ForwardedRequest {
     let upload: UploadID
     let request: Request
     let context: APIContext
+    let admission: WriteAdmission
 
     /// Sends it, and gives what comes back.
     func send(to peer: PeerRecord, by client: PeerClient) async throws -> Response {
@@ -46,6 +47,7 @@ struct ForwardedRequest {
         let actor = AuditActor.current.first ?? AuditActor()
         outgoing.headers.replaceOrAdd(
             name: Self.actorField.rawName, value: Hexadecimal.text(actor.encoded))
+        try await checkIsNotLate()
         let answer = try await forward(outgoing, to: peer, by: client)
         var response = Response(
             status: .init(code: answer.status), body: ResponseBody(byteBuffer: answer.body))
@@ -53,6 +55,15 @@ struct ForwardedRequest {
             if let name = HTTPField.Name(name) { response.headers[name] = value }
         }
         return response
+    }
+
+    private func checkIsNotLate() async throws {
+        guard try await admission.mayForward() else {
+            throw Problem(
+                .unavailable,
+                "this peer was interrupted after it had received the request, so the request may be "
+                    + "outdated and was not applied; send it again", retryAfterSeconds: 1)
+        }
     }
 
     private typealias Pieces = AsyncThrowingChannel<ByteBuffer, any Error>
@@ -75,7 +86,7 @@ struct ForwardedRequest {
         var outgoing = outgoing
         outgoing.body = .stream(pieces, length: length.map { .known($0) } ?? .unknown)
         return try await withThrowingTaskGroup(of: Void.self) { [outgoing] group in
-            group.addTask { await readBody(into: pieces) }
+            group.addTask { await readBody(into: pieces, byteCount: length) }
             defer {
                 group.cancelAll()
                 pieces.finish()
@@ -85,9 +96,16 @@ struct ForwardedRequest {
     }
 
     /// A body that was cut fails; as a body alone, it would only be shorter.
-    private func readBody(into pieces: Pieces) async {
+    private func readBody(into pieces: Pieces, byteCount: Int64?) async {
         do {
-            for try await piece in request.body { await pieces.send(piece) }
+            var readByteCount: Int64 = 0
+            for try await piece in request.body {
+                readByteCount += Int64(piece.readableBytes)
+                // The request takes effect with its last byte.
+                if readByteCount == byteCount { try await checkIsNotLate() }
+                await pieces.send(piece)
+            }
+            if byteCount == nil { try await checkIsNotLate() }
             guard !Task.isCancelled, await context.bodyWasWhole() else {
                 throw ChannelError.inputClosed
             }

@@ -19,6 +19,7 @@ struct UploadRoutes: Sendable {
     let uploads: OpenUploads
     let maker: UploadMaker
     let slots: UploadSlots
+    let admission: WriteAdmission
     let metrics: DaemonMetrics
     let monitor: HealthMonitor
 
@@ -60,7 +61,8 @@ struct UploadRoutes: Sendable {
     }
 
     private var resumableRoutes: [Route] {
-        let resumable = UploadsRoute(uploads: uploads, maker: maker, slots: slots, metrics: metrics)
+        let resumable = UploadsRoute(
+            uploads: uploads, maker: maker, slots: slots, admission: admission, metrics: metrics)
         return [
             Route(.get, "/uploads", scopes: [.read, .ingest], traits: .filtersByToken) {
                 try .lines(await openUploads(for: $0.token))

@@ -14,6 +14,7 @@ struct UploadsRoute: Sendable {
     let uploads: OpenUploads
     let maker: UploadMaker
     let slots: UploadSlots
+    let admission: WriteAdmission
     let metrics: DaemonMetrics
 
     // MARK: - Requests
@@ -374,7 +375,8 @@ struct UploadsRoute: Sendable {
         else {
             return nil
         }
-        let forwarded = ForwardedRequest(upload: id, request: request, context: context)
+        let forwarded = ForwardedRequest(
+            upload: id, request: request, context: context, admission: admission)
         return try await forwarded.send(to: other, by: client)
     }
 

@@ -65,6 +65,7 @@ struct WriteForwarder: Sendable {
         // After a lost response, the retry of a conditional write would conflict with itself.
         guard write.conditions.isEmpty, let client = store.maker.client as? PeerClient,
             let (peer, seen) = try await target(for: destination), !client.isSilent(peer.peer),
+            try await store.services.admission.mayForward(),
             routes({ $0.begin(sendingTo: peer.peer, at: .now) })
         else { return .notStored }
         var hasFailed = true

@@ -1,5 +1,6 @@
 """Requests that wait in a daemon that hangs, and peers that wait for it (RFC 0042)."""
 import contextlib
+import os
 import signal
 import socket
 import time
@@ -16,7 +17,7 @@ from forms import random_bytes
 from history.links import Link
 from release_fixtures import as_holder_of, require_tokens
 from uploads.checks_resume import Resumable
-from wire import Exchange
+from wire import Exchange, queued_bytes
 
 # Above the daemon's threshold for a stall.
 STALL_SECONDS = 3
@@ -25,6 +26,8 @@ STALL_SECONDS = 3
 @contextlib.contextmanager
 def frozen(daemon):
     daemon.process.send_signal(signal.SIGSTOP)
+    # On a busy machine, the threads run on until one of them takes the signal.
+    os.waitid(os.P_PID, daemon.process.pid, os.WSTOPPED | os.WNOWAIT)
     try:
         yield
     finally:
@@ -103,6 +106,29 @@ def a_peer_that_was_marked_down_applies_no_earlier_request(bench):
 
 
 @mark('ci')
+def a_peer_that_was_marked_down_forwards_no_earlier_request(bench):
+    """One request waits in a socket as a whole, and of the other only the end does."""
+    with Cluster(bench, peers=2) as cluster:
+        hung, coordinator = cluster.peers
+        expect_newest_version(hung)
+        uploads = [Resumable(coordinator, filename=name) for name in ('begun', 'waiting')]
+        begun, waiting = (Resumable(hung, path=upload.path) for upload in uploads)
+        content = random_bytes('late', MIB)
+        (first := begun.begin_patch(0, MIB + 4, is_last=True)).send(content)
+        eventually(lambda: not queued_bytes(first.socket), 'the request is not forwarded')
+        with frozen(hung):
+            first.send(b'late')
+            (second := waiting.begin_patch(0, 4, is_last=True)).send(b'late')
+            eventually(lambda: coordinator.states()[hung.id] == 'down', 'the peer is not marked down')
+        statuses = [status_of(first), status_of(second)]
+        expect(statuses == [503, 503], 'the requests got %s', statuses)
+        expect(not any(upload.head()[1] for upload in uploads), 'an upload was completed late')
+        cluster.expect_up()
+        expect(waiting.patch(0, b'new', is_last=True).status == 200, 'a new request is not forwarded')
+        expect(hung.api.request('DELETE', begun.path).status == 204, 'the other upload cannot be aborted')
+
+
+@mark('ci')
 def a_revocation_ends_the_uploads_that_wait(bench):
     """But not those of a token that only the coordinator's file has."""
     cluster = Cluster(bench, peers=2)
@@ -144,4 +170,5 @@ def a_delayed_removal_takes_no_later_version_or_dataset(bench):
 CHECKS = [
     a_delayed_removal_takes_no_later_version_or_dataset,
     a_stalled_daemon_drops_only_the_writes_of_closed_connections,
+    a_peer_that_was_marked_down_forwards_no_earlier_request,
     a_peer_that_was_marked_down_applies_no_earlier_request, a_revocation_ends_the_uploads_that_wait]

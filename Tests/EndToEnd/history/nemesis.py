@@ -1,12 +1,12 @@
 """The faults of the history test. Each runs under load, and ends with every daemon, disk and link working."""
 import contextlib
 import dataclasses
-import signal
 import time
 
 from daemon import eventually
 from durability.concurrent_writes import total_of
 from edit_model.faults import start_all
+from history.checks_late_writes import frozen
 
 FORWARDED = 'ingestd_draft_forwarded_total'
 
@@ -29,7 +29,7 @@ class Nemesis:
 
     @property
     def faults(self):
-        between_peers = [self.break_forwarding, self.disturb_peers] if self._site.cluster else []
+        between_peers = [self.break_forwarding, self.disturb_peers, self.freeze_forwarder] if self._site.cluster else []
         return [self.freeze, self.lose_responses, *between_peers, self.pause, self.kill, self.fail_disk, self.delay]
 
     def run(self, fault):
@@ -50,18 +50,10 @@ class Nemesis:
         if self._site.cluster:
             start_all(self._site.cluster)
 
-    @contextlib.contextmanager
-    def _stopped(self, node):
-        node.daemon.process.send_signal(signal.SIGSTOP)
-        try:
-            yield
-        finally:
-            node.daemon.process.send_signal(signal.SIGCONT)
-
     # ---- daemons and disks
 
     def freeze(self, node):
-        with self._stopped(node):
+        with frozen(node.daemon):
             start = time.monotonic()
             self._await_calls(30)
             if self._site.cluster:
@@ -74,9 +66,16 @@ class Nemesis:
         for _ in range(8):
             self._workload.read_everything(node)
 
+    def freeze_forwarder(self, node):
+        """The requests that wait in the node are of the kind that it passes on when it wakes."""
+        self._workload.stop()
+        self._workload.start_contention()
+        self._await_calls(20)
+        self.freeze(node)
+
     def pause(self, node):
         """Too short for the node to be marked down."""
-        with self._stopped(node):
+        with frozen(node.daemon):
             time.sleep(self._random.uniform(1, 5))
         self._await_calls(30)
 
