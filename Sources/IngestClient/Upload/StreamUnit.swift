@@ -31,8 +31,11 @@ struct StreamUnit: Sendable {
 
     private mutating func append(copying bytes: UnsafeRawBufferPointer) {
         guard !bytes.isEmpty else { return }
-        if pieces.last?.byteCount ?? .max >= Self.pieceByteCount {
-            pieces.append(TransferBuffer(capacity: bytes.count))
+        let filled = pieces.last?.byteCount ?? Self.pieceByteCount
+        if filled + bytes.count > Self.pieceByteCount {
+            // After small leaves, more are likely. Growing a buffer would copy them repeatedly.
+            let capacity = filled < Self.pieceByteCount ? Self.pieceByteCount : bytes.count
+            pieces.append(TransferBuffer(capacity: capacity))
         }
         pieces[pieces.count - 1].storage.writeBytes(bytes)
     }

@@ -51,7 +51,10 @@ final class InheritedBlocks {
     /// Reads the digest indexes. Memory does not grow with the number of blocks.
     init(_ source: InheritedShards, peer: CommitEnvironment, reader: ShardReader) async throws {
         var source = source
-        let recorder = IndexRecorder(storage: peer.storage)
+        let memoryEntryLimit = 1 << 16
+        // In a file, the lookups of each block take four system calls.
+        let isSmall = source.shards.reduce(0) { $0 + $1.description.blockCount } <= memoryEntryLimit
+        let builder = IndexBuilder(scratch: isSmall ? MemoryScratch() : peer.storage.scratch)
         try await source.readSections(with: reader, log: peer.log) { number, sections in
             for section in sections {
                 let byteCount =
@@ -59,17 +62,20 @@ final class InheritedBlocks {
                 let extent = BlockExtent(
                     shard: number, offset: section.range.upperBound, byteCount: byteCount ?? 0,
                     envelopeByteCount: section.envelopeByteCount)
-                recorder.add(key: section.key, codec: .raw, in: .new(number), at: extent, node: nil)
+                try builder.add(key: section.key, codec: .raw, at: extent, node: nil)
             }
         }
         (selection, shards) = (source.selection, source.shards.map(\.description))
-        index = try await recorder.finish(root: .emptyInline, newShards: shards.map(\.cid))
+        index = try await peer.storage.workers.run {
+            [cids = source.shards.map(\.description.cid)] in
+            try builder.finish(root: .emptyInline, shards: cids)
+        }
         self.reader = reader
         // A client must not be able to predict the layout of the tables.
         let (seed, scratch) = (UInt64.random(in: 0...UInt64.max), peer.storage.scratch)
         keys = CIDKeys(seed: seed)
-        linkSizes = SpillTable(scratch: scratch, memoryEntryLimit: 1 << 16, seed: seed)
-        scanned = SpillTable(scratch: scratch, memoryEntryLimit: 1 << 16, seed: seed)
+        linkSizes = SpillTable(scratch: scratch, memoryEntryLimit: memoryEntryLimit, seed: seed)
+        scanned = SpillTable(scratch: scratch, memoryEntryLimit: memoryEntryLimit, seed: seed)
         linked = try CIDQueue(scratch: scratch)
         taken = shards.map { _ in (0, 0) }
     }
