@@ -71,7 +71,23 @@ final class BlockLookup {
             return bytes
         }
         if let bytes = try await searchPeers(search) { return bytes }
-        return try await read(under: unindexedRoots())
+        if let bytes = try await read(under: unindexedRoots()) { return bytes }
+        return try await readFromLostReplicas()
+    }
+
+    /// A replica with a corrupt header or index is in no catalogue, so only a scan finds its blocks.
+    private func readFromLostReplicas() async throws -> ByteBuffer? {
+        guard indexedFailure == nil else { return nil }
+        let layout = try await environment.driver.read { [root = dataset.root] state -> UploadID? in
+            guard let pin = state.root(root), pin.layout.layers.isEmpty,
+                state.index(ofLayout: pin.upload) == nil
+            else { return nil }
+            return state.lostShards(ofLayout: pin.upload).isEmpty ? nil : pin.upload
+        }
+        guard let layout else { return nil }
+        // The failures of the earlier steps name the block and the cause.
+        defer { indexedFailure = nil }
+        return try await read(using: reader.indexes.derived(root: dataset.root, layout: layout))
     }
 
     private func readUsingCurrentIndex() async throws -> ByteBuffer? {

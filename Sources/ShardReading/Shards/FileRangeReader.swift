@@ -118,8 +118,21 @@ struct FileRangeReader: Sendable {
 
     private func load(_ extent: PeerReadRequest.Extent, from store: ShardStore) -> Outcome {
         do {
-            guard let file = try store.file(of: extent.copy) else { return .unreadable }
-            let (bytes, cached) = try file.read(extent.range)
+            let file: ShardFile?
+            do {
+                file = try store.file(of: extent.copy)
+            } catch  where error is ShardFileError || (error as? PosixIO.IOError)?.isDamage == true
+            {
+                // A corrupt header or index leaves the rest of the file readable.
+                store.noteFailure(error, reading: extent.copy)
+                guard let path = store.path(of: extent.copy) else { return .unreadable }
+                let descriptor = try FileDescriptor(path, for: .read)
+                guard try descriptor.loadByteCount() >= extent.range.upperBound else { throw error }
+                let bytes = try descriptor.readAll(
+                    count: extent.range.count, at: extent.range.lowerBound)
+                return .read(ByteBuffer(bytes: bytes), nil)
+            }
+            guard let (bytes, cached) = try file?.read(extent.range) else { return .unreadable }
             return .read(bytes, cached)
         } catch {
             store.noteFailure(error, reading: extent.copy)

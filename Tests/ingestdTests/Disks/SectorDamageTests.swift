@@ -7,6 +7,7 @@ import Pinset
 import SeededRandom
 import ShardPlanner
 import ShardReading
+import ShardStorage
 import Testing
 
 @testable import ClusterCore
@@ -16,11 +17,10 @@ import Testing
 /// files with what can be read.
 struct SectorDamageTests {
     private static let seedsPerDaemon = 12
-    /// Ranges, separated by commas. In layers without an index, seed 32 loses a directory of a first
-    /// version, and seed 138 corrupts the head of a section in only one replica. Seed 234 corrupts
-    /// a single replica outside its blocks.
+    /// Ranges, separated by commas. The single seeds damage replicas of a layer without an index: in a
+    /// directory (32), in the head of a section (138), and outside the blocks (234, 442 and 843).
     private static let seeds =
-        (ProcessInfo.processInfo.environment["DAMAGE_SEEDS"] ?? "1-8,32,138,234")
+        (ProcessInfo.processInfo.environment["DAMAGE_SEEDS"] ?? "1-8,32,138,234,442,843")
         .split(separator: ",").flatMap { range in
             let bounds = range.split(separator: "-").compactMap { UInt64($0) }
             return bounds[0]...bounds[bounds.count - 1]
@@ -51,6 +51,22 @@ struct SectorDamageTests {
             try await trial.corrupt(stored[0], at: 100_000)
             try await trial.corrupt(stored[1], at: 400_000)
             #expect(try await api.send(.get, "/ipfs/data/large").text == files["large"])
+        }
+    }
+
+    @Test(arguments: ["erasure=2%2B1", "replication=2"])
+    func corruptHeadersLoseOnlyTheBlockInTheirSector(redundancy: String) async throws {
+        try await InProcessAPI.run(diskCount: 4) { api in
+            var trial = DamageTrial(api: api, seed: 1)
+            let files = [
+                "a": trial.text(byteCount: 50_000), "b": trial.text(byteCount: 10_000),
+                "c": trial.text(byteCount: 150_000),
+            ]
+            let root = try await api.addTree(files, "name=data&" + redundancy)
+            for file in try await trial.largestShard(of: root) {
+                try await trial.corrupt(file, at: 0)
+            }
+            #expect(try await api.send(.get, "/ipfs/data/b").text == files["b"])
         }
     }
 
@@ -231,6 +247,10 @@ private struct DamageTrial {
         let handle = try #require(FileHandle(forWritingAtPath: file.path))
         try body(handle)
         try handle.close()
+        // This closes the file, so that its header is read again as after a restart.
+        api.daemon.peer.storage.disks[file.holder]?.store.noteFailure(
+            ShardFileError.gone(path: file.path),
+            reading: ShardCopyID(shard: file.cid, generation: file.generation))
         try await api.daemon.peer.driver.appendPersistently(
             .markDamaged(file.holder, shard: file.cid, generation: file.generation),
             logger: api.daemon.peer.log)
