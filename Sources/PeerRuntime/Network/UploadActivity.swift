@@ -33,6 +33,8 @@ package final class UploadActivity: Sendable {
     private struct Upload {
         var byteCount = 0
         var last: ContinuousClock.Instant
+        /// The same moment. Converting it for each report would round it differently each time.
+        var lastWallTime = LogTime.wallClock()
         /// `nil` while the daemon, not the client, is at work.
         var idleFrom: ContinuousClock.Instant?
         var sample: (time: ContinuousClock.Instant, byteCount: Int)
@@ -68,14 +70,12 @@ package final class UploadActivity: Sendable {
 
     /// By upload ID.
     package func snapshot(at now: ContinuousClock.Instant = .now) -> [String: TransferActivity] {
-        let wallClock = LogTime.wallClock().millisecondsSinceEpoch
-        return uploads.withLock { $0 }.reduce(into: [:]) { found, entry in
+        uploads.withLock { $0 }.reduce(into: [:]) { found, entry in
             let (id, upload) = entry
             let silence = now - upload.last
             found[id.description] = TransferActivity(
                 byteCount: upload.byteCount,
-                lastMilliseconds: wallClock
-                    - min(wallClock, UInt64(max(0, silence / .milliseconds(1)))),
+                lastMilliseconds: upload.lastWallTime.millisecondsSinceEpoch,
                 bytesPerSecond: silence > Self.sampleDuration * 5 ? 0 : Int(upload.bytesPerSecond),
                 isIdle: upload.idleFrom.map { $0 <= now } ?? false)
         }
@@ -92,6 +92,7 @@ package final class UploadActivity: Sendable {
         case .received(let byteCount):
             upload.byteCount += byteCount
             upload.last = now
+            upload.lastWallTime = .wallClock()
             upload.idleFrom = now + silenceLimit
             let elapsed = now - upload.sample.time
             guard elapsed >= sampleDuration else { return }
