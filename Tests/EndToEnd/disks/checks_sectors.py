@@ -1,4 +1,5 @@
 """A bad sector beside a lost server costs only the files that it touches (RFC 0045)."""
+import itertools
 import pathlib
 import shutil
 
@@ -72,12 +73,16 @@ def an_offline_server_starts_no_salvage_and_its_return_heals(bench):
         first = cluster.peers[0]
         client = Client(bench, first.api)
         stopped, root = stop_server_and_corrupt_sector(bench, cluster)
-        before = bytes_read(cluster)
-        unreadable = listed(client, '--files')
-        expect(listed(client, '--files') == listed(client, '--files') == unreadable, 'the list changes')
-        read, online = bytes_read(cluster) - before, sum(map(len, FILES.values()))
-        # One attempt to repair the shard may read it too.
-        expect(0 < read <= 2.1 * online, 'three listings have read %d bytes of fragments with %d', read, online)
+        counts, lists = [bytes_read(cluster)], []
+        for _ in range(6):
+            lists.append(unreadable := listed(client, '--files'))
+            counts.append(bytes_read(cluster))
+        expect(all(other == unreadable for other in lists), 'the list changes')
+        online = sum(map(len, FILES.values()))
+        passes = [(after - before) / online for before, after in itertools.pairwise(counts)]
+        # Each running server may also read the shard in an attempt to repair it.
+        expect(0 < passes[0] <= 1.1 + len(cluster.running) and min(passes[1:]) < 0.1,
+               'the listings have read the fragments %s times', passes)
         expect(unreadable == FILES.keys() - saved(bench, client), 'the list is not exact')
         expect(not listed(client, '--lost'), 'files are lost although their server may return')
         stopped.start()
