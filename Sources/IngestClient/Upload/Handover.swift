@@ -138,7 +138,8 @@ extension UploadContext {
             do {
                 if listsBlocks {
                     found.blocks = try await .sealed(
-                        in: status.id, client, scratch: workshop.scratch, wait: &wait)
+                        in: status.id, client, scratch: workshop.scratch
+                    ) { try wait.checkShards(of: status.id, offlineByteCount: $0) }
                 }
             } catch let error as ClientError where error.hasEndedPredecessor {
                 return nil

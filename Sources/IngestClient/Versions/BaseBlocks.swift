@@ -63,15 +63,15 @@ final class BaseBlocks {
 
     /// The blocks in the sealed shards of an open upload.
     ///
-    /// - Parameter wait: Throws while the list lacks shards that are worth waiting for.
+    /// - Parameter check: Gets the size of the shards that the list lacks because peers are down.
     static func sealed(
         in upload: String, _ client: ServiceClient, scratch: any ScratchSpace,
-        wait: inout CoordinatorWait
+        check: (_ offlineByteCount: UInt64) throws -> Void
     ) async throws -> BaseBlocks {
         let path = APIPath.upload(escaped(upload)) + "/blocks"
         let response = try await client.execute(client.request(.GET, path))
         let offline = response.headers.first(name: "Upload-Offline-Bytes").flatMap { UInt64($0) }
-        try wait.checkShards(of: upload, offlineByteCount: offline ?? 0)
+        try check(offline ?? 0)
         let blocks = none(scratch: scratch)
         try await blocks.addKeys(ContentStream(response.body, client), from: client)
         return blocks
