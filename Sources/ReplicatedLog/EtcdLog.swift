@@ -230,19 +230,21 @@ package final class EtcdLog: ClusterLog {
         let isOwn = self.known.withLock { $0?.generation }.map {
             EtcdCondition.holds(keys.generation, value: $0)
         }
-        let isLeased = proposal.condition.map {
-            EtcdCondition.hasLease(keys.life(of: $0.peer), $0.lease)
-        }
+        let leases = proposal.condition.map { [$0] + $0.forwarders } ?? []
+        let areLeased = leases.map { EtcdCondition.hasLease(keys.life(of: $0.peer), $0.lease) }
+        let keysToRead = [key] + leases.prefix(1).map { keys.life(of: $0.peer) } + [keys.generation]
         let result = try await client.transact(
-            if: [.isAbsent(key)] + [isOwn, isLeased].compactMap(\.self),
+            if: [.isAbsent(key)] + [isOwn].compactMap(\.self) + areLeased,
             then: [.put(key, value: EtcdLogKeys.value(of: proposal)), .put(keys.head, value: [])],
-            otherwise: [.range(EtcdRange(.one(key))), .range(EtcdRange(.one(keys.generation)))],
+            otherwise: keysToRead.map { .range(EtcdRange(.one($0))) },
             timeout: limits.answerTimeout)
         let known = result.ranges.first??.keyValues.first
         guard result.isDone || known != nil else {
             let generation = result.ranges.last??.keyValues.first?.value
-            if isLeased != nil, generation == self.known.withLock({ $0?.generation }) {
-                throw LogError.refused(proposal.requestID, .leaseChanged)
+            if let own = leases.first, generation == self.known.withLock({ $0?.generation }) {
+                let held = result.ranges.dropFirst().first??.keyValues.first?.lease
+                let late = LogRefusal.late(cause: "the peer that forwarded it was interrupted")
+                throw LogError.refused(proposal.requestID, held == own.lease ? late : .leaseChanged)
             }
             throw EtcdError.unreachable(cause: "the etcd member holds a different log history")
         }

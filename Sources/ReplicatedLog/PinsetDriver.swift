@@ -271,9 +271,12 @@ extension PinsetDriver {
         do throws(LogError) {
             known = try await log.propose(proposal)
         } catch {
-            guard case .refused(_, .leaseChanged) = error else { throw error }
-            guard let outcome = try await earlierOutcome(of: requestID) else { throw error }
-            return outcome
+            switch error {
+            case .refused(_, .leaseChanged), .refused(_, .late):
+                guard let outcome = try await earlierOutcome(of: requestID) else { throw error }
+                return outcome
+            default: throw error
+            }
         }
         if let known {
             // Nobody tells of an entry again that was applied before this call began.

@@ -433,6 +433,30 @@ import Testing
         await life.end()
     }
 
+    @Test func aForwardedCommandAlsoNeedsTheLeaseOfItsForwarder() async throws {
+        let log = makeLog()
+        defer { log.close() }
+        _ = try await log.history()
+        let (peer, forwarder) = (try Sample.peer(8), try Sample.peer(9))
+        let lives = [Life(log: log, peer: peer), Life(log: log, peer: forwarder)]
+        var condition = LeaseCondition(peer: peer, lease: try await lives[0].nextLease())
+        let lease = try await lives[1].nextLease()
+        condition.forwarders = [LeaseCondition(peer: forwarder, lease: lease)]
+        func propose(_ number: UInt64) async throws -> LogIndex? {
+            var conditional = proposal(number, try Sample.join(1))
+            conditional.condition = condition
+            return try await log.propose(conditional)
+        }
+        #expect(try await propose(1) == nil)
+        try await server.client.revokeLease(lease)
+        _ = try await lives[1].nextLease()
+        let late = LogRefusal.late(cause: "the peer that forwarded it was interrupted")
+        let refusal = LogError.refused(proposal(2, try Sample.join(1)).requestID, late)
+        await #expect(throws: refusal) { try await propose(2) }
+        #expect(try await propose(1) != nil, "a retry finds the earlier attempt")
+        for life in lives { await life.end() }
+    }
+
     @Test func aSecondProcessUnderOneIdentityIsRefusedAndTheFirstLivesOn() async throws {
         let (log, copy) = (makeLog(), makeLog())
         defer { for log in [log, copy] { log.close() } }

@@ -152,7 +152,8 @@ package struct APIResponder: HTTPResponder {
                 throw Problem(.methodNotAllowed, "only upload requests can be forwarded")
             }
             let actor = try ForwardedRequest.actor(of: request)
-            response = try await actor.serve(behind: admission.admitForwarded()) {
+            let lease = try ForwardedRequest.lease(of: request)
+            response = try await actor.serve(behind: admission.admitForwarded(under: lease)) {
                 try await match.route.handler(
                     APICall(
                         request: request, target: target, context: context,

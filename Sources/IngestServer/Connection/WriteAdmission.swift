@@ -58,29 +58,32 @@ package struct WriteAdmission: Sendable {
                     + "and was not applied; send it again on a new connection",
                 retryAfterSeconds: 1)
         }
-        return fence(on: connection, isForwarded: false)
+        return WriteFence(presence: presence) { await lateness(on: connection, isForwarded: false) }
     }
 
     /// The fence of a write that another peer has forwarded on the current connection.
-    package func admitForwarded() -> WriteFence? {
-        ClientConnection.current.map { fence(on: $0, isForwarded: true) }
+    ///
+    /// - Parameter lease: That peer's lease; `nil` if its release sends none.
+    package func admitForwarded(under lease: LeaseCondition?) -> WriteFence? {
+        guard let connection = ClientConnection.current else { return nil }
+        return WriteFence(presence: presence, forwarder: lease) {
+            await lateness(on: connection, isForwarded: true)
+        }
     }
 
-    /// Whether the current request may go to another peer, to which it would look like a new one.
-    package func mayForward() async throws -> Bool {
-        guard !WriteFence.current.isEmpty, let connection = ClientConnection.current else {
-            return true
-        }
+    /// The lease to send with the current write, which would look like a new one to another peer.
+    ///
+    /// - Returns: `nil` if the write must not be forwarded.
+    package func leaseForForwarding() async throws -> LeaseCondition? {
+        guard let connection = ClientConnection.current else { return nil }
         // After a stall, this peer may not know yet that it was marked down.
         if evidence(of: connection).isInDoubt, await !driver.catchUp(within: Self.catchUpTimeout) {
-            return false
+            return nil
         }
+        // The lease comes first, so that it covers a hang at any point after the checks.
+        let lease = await presence.lease(until: .now + Self.catchUpTimeout)
         let isUp = try await driver.read(.applied) { [peer] in $0.member(peer)?.status == .up }
-        return await lateness(on: connection, isForwarded: false) == nil && isUp
-    }
-
-    private func fence(on connection: ClientConnection, isForwarded: Bool) -> WriteFence {
-        WriteFence(presence: presence) { await lateness(on: connection, isForwarded: isForwarded) }
+        return await lateness(on: connection, isForwarded: false) == nil && isUp ? lease : nil
     }
 
     private func lateness(on connection: ClientConnection, isForwarded: Bool) async -> String? {

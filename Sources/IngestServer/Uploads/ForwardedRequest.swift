@@ -18,7 +18,7 @@ struct ForwardedRequest {
     /// Fields of one connection alone, and those that this peer says by itself.
     private static let ownFields: Set<String> = [
         "connection", "content-length", "transfer-encoding", "date", "server", "expect", "host",
-        "authorization",
+        "authorization", leaseField.canonicalName,
     ]
 
     /// Names the client to the coordinator, which does not see its token or address.
@@ -28,6 +28,17 @@ struct ForwardedRequest {
     static func actor(of request: Request) throws -> AuditActor {
         try request.headers[actorField].flatMap { Hexadecimal.bytes($0) }
             .map { try AuditActor(decoding: $0) } ?? AuditActor()
+    }
+
+    private static let leaseField = HTTPField.Name("X-Ingest-Lease")!
+
+    /// The lease of the peer that has forwarded a write. Older releases do not send it.
+    static func lease(of request: Request) throws -> LeaseCondition? {
+        guard let text = request.headers[leaseField] else { return nil }
+        guard let lease = LeaseCondition(text: text) else {
+            throw Problem(.badRequest, "\(leaseField) must have a peer ID and a number")
+        }
+        return lease
     }
 
     let upload: UploadID
@@ -47,7 +58,9 @@ struct ForwardedRequest {
         let actor = AuditActor.current.first ?? AuditActor()
         outgoing.headers.replaceOrAdd(
             name: Self.actorField.rawName, value: Hexadecimal.text(actor.encoded))
-        try await checkIsNotLate()
+        if let lease = try await checkIsNotLate() {
+            outgoing.headers.add(name: Self.leaseField.rawName, value: lease.text)
+        }
         let answer = try await forward(outgoing, to: peer, by: client)
         var response = Response(
             status: .init(code: answer.status), body: ResponseBody(byteBuffer: answer.body))
@@ -57,13 +70,17 @@ struct ForwardedRequest {
         return response
     }
 
-    private func checkIsNotLate() async throws {
-        guard try await admission.mayForward() else {
+    /// - Returns: This peer's lease; `nil` if the request is not a write.
+    @discardableResult
+    private func checkIsNotLate() async throws -> LeaseCondition? {
+        guard !WriteFence.current.isEmpty else { return nil }
+        guard let lease = try await admission.leaseForForwarding() else {
             throw Problem(
                 .unavailable,
                 "this peer was interrupted after it had received the request, so the request may be "
                     + "outdated and was not applied; send it again", retryAfterSeconds: 1)
         }
+        return lease
     }
 
     private typealias Pieces = AsyncThrowingChannel<ByteBuffer, any Error>

@@ -7,10 +7,23 @@ package struct LeaseCondition: Equatable, Sendable {
     package let peer: PeerID
     /// 0 requires that the peer holds no lease.
     package let lease: UInt64
+    /// The leases of the peers that forwarded the command's requests, which must hold too.
+    package var forwarders: [LeaseCondition] = []
 
     package init(peer: PeerID, lease: UInt64) {
         self.peer = peer
         self.lease = lease
+    }
+
+    /// The form in which a forwarding peer sends its lease.
+    package var text: String { "\(peer) \(lease)" }
+
+    package init?(text: String) {
+        let words = text.split(separator: " ")
+        guard words.count == 2, let peer = try? PeerID(String(words[0])),
+            let lease = UInt64(words[1])
+        else { return nil }
+        self.init(peer: peer, lease: lease)
     }
 }
 
@@ -45,13 +58,13 @@ package final class Presence: Sendable {
     }
 
     func noteEnd(of lease: LeaseCondition) {
-        state.withLock { if $0.lease == lease { $0.lease = nil } }
+        state.withLock { if $0.lease?.lease == lease.lease { $0.lease = nil } }
     }
 
     /// Waits for a new lease if the last one has ended.
     ///
     /// - Returns: `nil` if there is none by the deadline.
-    func lease(until deadline: ContinuousClock.Instant) async -> LeaseCondition? {
+    package func lease(until deadline: ContinuousClock.Instant) async -> LeaseCondition? {
         var backoff = Backoff(first: .milliseconds(10), limit: .milliseconds(200))
         while true {
             if let lease = state.withLock({ $0.lease }) { return lease }

@@ -9,11 +9,19 @@ package struct WriteFence: Sendable {
     private static let leaseTimeout = Duration.seconds(10)
 
     let presence: Presence
+    private let forwarder: LeaseCondition?
     private let lateness: @Sendable () async -> String?
 
-    /// - Parameter lateness: Why the request must no longer take effect; `nil` if it may.
-    package init(presence: Presence, lateness: @escaping @Sendable () async -> String?) {
+    /// - Parameters:
+    ///   - presence: That of this peer.
+    ///   - forwarder: The lease under which another peer forwarded the request.
+    ///   - lateness: Why the request must no longer take effect; `nil` if it may.
+    package init(
+        presence: Presence, forwarder: LeaseCondition? = nil,
+        lateness: @escaping @Sendable () async -> String?
+    ) {
         self.presence = presence
+        self.forwarder = forwarder
         self.lateness = lateness
     }
 
@@ -24,11 +32,14 @@ package struct WriteFence: Sendable {
         -> LeaseCondition?
     {
         guard let presence = fences.first?.presence else { return nil }
-        guard let lease = await presence.lease(until: .now + leaseTimeout) else {
+        guard var lease = await presence.lease(until: .now + leaseTimeout) else {
             throw .refused(requestID, .leaseChanged)
         }
         for fence in fences {
             if let cause = await fence.lateness() { throw .refused(requestID, .late(cause: cause)) }
+            if let forwarder = fence.forwarder, !lease.forwarders.contains(forwarder) {
+                lease.forwarders.append(forwarder)
+            }
         }
         return lease
     }

@@ -11,8 +11,8 @@ import S3Protocol
 
 /// Passes the small PUTs of a contended draft to one peer, where they share a batch (RFC 0031).
 ///
-/// A message is a `ForwardedWrite` and the content, each after its length. A response is
-/// `stored <cid>`, `declined`, or an S3 error's code and message.
+/// A message is a `ForwardedWrite`, the content and the sender's lease, each after its length.
+/// A response is `stored <cid>`, `declined`, or an S3 error's code and message.
 struct WriteForwarder: Sendable {
     private enum Outcome {
         case stored(cid: String)
@@ -65,7 +65,7 @@ struct WriteForwarder: Sendable {
         // After a lost response, the retry of a conditional write would conflict with itself.
         guard write.conditions.isEmpty, let client = store.maker.client as? PeerClient,
             let (peer, seen) = try await target(for: destination), !client.isSilent(peer.peer),
-            try await store.services.admission.mayForward(),
+            let lease = try await store.services.admission.leaseForForwarding(),
             routes({ $0.begin(sendingTo: peer.peer, at: .now) })
         else { return .notStored }
         var hasFailed = true
@@ -79,7 +79,8 @@ struct WriteForwarder: Sendable {
         forwarded.attributes = attributes.stored
         forwarded.seen = seen
         switch await client.deliver(
-            write: Self.message(forwarded, content), minimumIndex: store.driver.position.applied,
+            write: Self.message(forwarded, content, under: lease),
+            minimumIndex: store.driver.position.applied,
             to: peer)
         {
         case .answered(let response):
@@ -130,14 +131,18 @@ struct WriteForwarder: Sendable {
         store.drafts.writer.updateRoutes(change)
     }
 
-    static func message(_ write: ForwardedWrite, _ content: ByteBuffer) -> ByteBuffer {
-        let head = write.encoded
+    static func message(_ write: ForwardedWrite, _ content: ByteBuffer, under lease: LeaseCondition)
+        -> ByteBuffer
+    {
+        let (head, lease) = (write.encoded, lease.text.utf8)
         var message = ByteBuffer()
-        message.reserveCapacity(8 + head.count + content.readableBytes)
+        message.reserveCapacity(12 + head.count + content.readableBytes + lease.count)
         message.writeInteger(UInt32(head.count))
         message.writeBytes(head)
         message.writeInteger(UInt32(content.readableBytes))
         message.writeImmutableBuffer(content)
+        message.writeInteger(UInt32(lease.count))
+        message.writeBytes(lease)
         return message
     }
 
@@ -148,14 +153,16 @@ struct WriteForwarder: Sendable {
         var rest = message
         // The body of a connection that was cut ends like a complete one.
         guard let head = rest.readLengthPrefixedSlice(as: UInt32.self),
-            let content = rest.readLengthPrefixedSlice(as: UInt32.self)
+            let content = rest.readLengthPrefixedSlice(as: UInt32.self),
+            let tail = rest.readLengthPrefixedSlice(as: UInt32.self),
+            let lease = LeaseCondition(text: String(buffer: tail))
         else { throw S3Error(.incompleteBody, "the forwarded write is incomplete") }
         let forwarded = try ForwardedWrite(decoding: Array(buffer: head))
         return try await BodyBudget.shared.withMemory(
             byteCount: content.readableBytes, for: forwarded.actor.owner, within: Self.memoryTimeout
         ) {
             do {
-                let fence = store.services.admission.admitForwarded()
+                let fence = store.services.admission.admitForwarded(under: lease)
                 let cid = try await forwarded.actor.perform(behind: fence) {
                     try await write(content, forwarded)
                 }

@@ -3,6 +3,7 @@ import contextlib
 import os
 import signal
 import socket
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -15,6 +16,7 @@ from daemon import eventually, expect
 from durability.concurrent_writes import listen_on
 from forms import random_bytes
 from history.links import Link
+from ports import free_port
 from release_fixtures import as_holder_of, require_tokens
 from uploads.checks_resume import Resumable
 from wire import Exchange, queued_bytes
@@ -129,6 +131,42 @@ def a_peer_that_was_marked_down_forwards_no_earlier_request(bench):
 
 
 @mark('ci')
+def a_forwarded_request_ends_when_its_forwarder_is_marked_down(bench):
+    """The last bytes have passed the forwarder's checks, and reach the coordinator late."""
+    cluster = Cluster(bench, peers=2)
+    hung, coordinator = cluster.peers
+    link, sizes, is_open = Link(port := free_port()), [], threading.Event()
+    coordinator.arguments += ['--peer-listen', f'127.0.0.1:{port}']
+    coordinator.environment['INGESTD_CLUSTER_ADVERTISE'] = f'127.0.0.1:{link.port}'
+
+    def hold(data):
+        sizes.append(len(data))
+        is_open.wait()
+        return 0
+    with cluster:
+        expect_newest_version(hung)
+        upload, tail = Resumable(coordinator), bytes(8000)
+        is_open.set()
+        link.on_request = hold
+        request = Resumable(hung, path=upload.path).begin_patch(0, MIB + len(tail), is_last=True)
+        request.send(random_bytes('late', MIB))
+        eventually(lambda: sum(sizes) > MIB, 'the request is not forwarded')
+        is_open.clear()
+        sizes.clear()
+        request.send(tail)
+        eventually(lambda: sum(sizes) > len(tail), 'the end of the request is not forwarded')
+        with frozen(hung):
+            eventually(lambda: coordinator.states()[hung.id] == 'down', 'the peer is not marked down')
+        cluster.expect_up()
+        is_open.set()
+        expect((status := status_of(request)) == 503, 'the request got %d', status)
+        offset, is_complete = upload.head()[:2]
+        expect(not is_complete, 'the upload was completed late')
+        rest = (random_bytes('late', MIB) + tail)[offset:]
+        expect(upload.patch(offset, rest, is_last=True).status == 200, 'a new request cannot complete it')
+
+
+@mark('ci')
 def a_revocation_ends_the_uploads_that_wait(bench):
     """But not those of a token that only the coordinator's file has."""
     cluster = Cluster(bench, peers=2)
@@ -171,4 +209,5 @@ CHECKS = [
     a_delayed_removal_takes_no_later_version_or_dataset,
     a_stalled_daemon_drops_only_the_writes_of_closed_connections,
     a_peer_that_was_marked_down_forwards_no_earlier_request,
+    a_forwarded_request_ends_when_its_forwarder_is_marked_down,
     a_peer_that_was_marked_down_applies_no_earlier_request, a_revocation_ends_the_uploads_that_wait]

@@ -1,4 +1,5 @@
 import NIOCore
+import PeerRuntime
 import Pinset
 import S3Protocol
 import Testing
@@ -17,7 +18,8 @@ struct S3ForwardingTests {
         (write.intent, write.key) = (destination.intent, Array("d/key".utf8))
         write.time = Int(LogTime.wallClock().millisecondsSinceEpoch)
         write.seen = try await store.driver.read { WriteForwarder.position(of: draft, in: $0) }
-        return WriteForwarder.message(write, ByteBuffer(string: "content"))
+        let lease = LeaseCondition(peer: store.maker.peer.id, lease: 1)
+        return WriteForwarder.message(write, ByteBuffer(string: "content"), under: lease)
     }
 
     @Test func onlyACompleteMessageIsStoredAndOnlyOnce() async throws {
