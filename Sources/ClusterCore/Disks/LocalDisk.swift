@@ -5,9 +5,15 @@ import PeerRuntime
 import Pinset
 import PosixIO
 import ShardStorage
+import Synchronization
 
 /// An open disk, with the parts that every holder has. It is never used again after a failure.
 struct LocalDisk: Sendable {
+    /// The probe runs beside `attach`, and both write the label through the same temporary files.
+    private final class LabelWrites: Sendable {
+        let lock = Mutex(())
+    }
+
     /// Failed probes in a row that take a disk offline.
     private static let probeAttemptCount = 3
 
@@ -16,6 +22,7 @@ struct LocalDisk: Sendable {
     let transfers: TransferEnvironment
     private let environment: DiskEnvironment
     private let probeRequests = WakeSignal()
+    private let labelWrites = LabelWrites()
 
     var id: PeerID { label.id }
     var storage: LocalStorage { transfers.storage }
@@ -88,7 +95,7 @@ struct LocalDisk: Sendable {
             var attached = label
             (attached.isAttached, attached.replaces) = (true, nil)
             do {
-                try attached.save(to: path)
+                try labelWrites.lock.withLock { _ in try attached.save(to: path) }
             } catch let error as IOError where error.isNoSpace {
                 // A full disk must still serve its files. The next opening tries again.
                 transfers.log.warning("cannot update the label", metadata: ["error": "\(error)"])
@@ -124,7 +131,7 @@ struct LocalDisk: Sendable {
 
     private func repairLabel() throws {
         do {
-            try DiskLabel.repair(in: path)
+            try labelWrites.lock.withLock { _ in try DiskLabel.repair(in: path) }
         } catch let error as IOError {
             // The probe judges the disk, and a full one is reported as such.
             guard !error.isNoSpace else { return }
