@@ -179,7 +179,15 @@ extension PinsetState {
 
     func groups(on own: Set<PeerID>, unreadableWithout offline: Set<PeerID>) -> [PlacementGroup] {
         placements.groups { $0.kind == .data && !own.isDisjoint(with: $0.holders) }
-            .filter { strength(of: sample(of: $0), offline: offline) == 0 }
+            .filter { group in
+                let shard = sample(of: group)
+                // A shard that is unreadable anyway loses nothing if these files exist elsewhere.
+                return strength(of: shard, offline: offline) == 0
+                    && files(of: shard).contains { file in
+                        file.copies.contains { own.contains($0.peer) }
+                            && !file.hasGoodCopy(outside: offline)
+                    }
+            }
     }
 
     private func hasOtherLayout(_ root: CID, readableWithout offline: Set<PeerID>) -> Bool {

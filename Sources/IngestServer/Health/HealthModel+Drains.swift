@@ -78,7 +78,14 @@ extension HealthModel {
             case .allocations:
                 "allow other peers with `ingest-cli pin update ROOT --no-allocations`"
             case .noTarget: "start or add \(target)s, add capacity, lower the replication factor"
+            case .lostShard:
+                "follow \"Recover a dataset with lost shards\" in the manual, delete the damaged "
+                    + "versions that are already removed with `ingest-cli pin rm --now --removed ROOT`"
             }
+        let obstacle =
+            cause == .lostShard
+            ? "\(count.counting("corrupt file")) cannot be rebuilt"
+            : "no eligible \(target) for \(count.counting(held))"
         let roots = stalls.reduce(into: [CID: String]()) {
             $0.merge($1.roots) { first, _ in first }
         }
@@ -88,7 +95,7 @@ extension HealthModel {
             code: .drainStalled,
             message:
                 "the drain of \(isDraining(peer) ? label(peer) : subject(holders, of: peer)) is "
-                + "stalled: no eligible \(target) for \(count.counting(held))",
+                + "stalled: \(obstacle)",
             remedy: remedy + (drafts.isEmpty ? "" : ", " + Self.draftRemedy(for: .drainStalled))
                 + ", or cancel the drain with",
             command: cancellation(of: holders, on: peer),

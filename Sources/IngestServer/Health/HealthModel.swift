@@ -70,7 +70,8 @@ struct HealthModel {
                 .shardsLost, \.lost, "without an intact replica or enough fragments",
                 remedy:
                     "add the data again from its source, or remove the files that `ingest-cli status NAME --lost` "
-                    + "lists; to list the affected pins, run",
+                    + "lists, and then the earlier versions; a version without lost files heals by itself; "
+                    + "to list the affected pins, run",
                 command: "ingest-cli pin ls -l"),
             shardIssue(
                 .shardsOffline, \.offline, "unreadable",

@@ -8,6 +8,8 @@ package struct DrainStall: Equatable, Sendable {
         case allocations
         /// Every other peer is nearly full, down, draining or already a holder.
         case noTarget
+        /// The files are corrupt, and their shards have too few intact ones to rebuild them.
+        case lostShard
     }
 
     package var peer: PeerID
@@ -104,12 +106,16 @@ extension PinsetState {
         let down = downPeers
         let counted = peersThatCount(without: down)
         for file in files where file.copy(on: peer) != nil {
+            if !file.copies.contains(where: \.isGood), strength(of: files[0], offline: []) == 0 {
+                return .lostShard
+            }
             guard goodHolders(of: file).isEmpty || isShort(file, among: counted, leaving: [peer]),
                 // A shard that only a finishing upload uses has no allowed peers yet.
                 peersAllowed(for: file)?.isEmpty != true,
                 peersForAnotherCopy(of: file, lost: down).isEmpty
             else { continue }
-            return peersWithSpace(for: file).isEmpty ? .noTarget : .allocations
+            let isConfined = peersAllowed(for: file) != nil && !peersWithSpace(for: file).isEmpty
+            return isConfined ? .allocations : .noTarget
         }
         return nil
     }

@@ -43,6 +43,23 @@ struct DiskReportTests {
         #expect(cluster.state.roots(lostWithout: Set(holders.prefix(3))) == [root])
     }
 
+    /// Each bit of `corrupt` selects a fragment.
+    @Test(arguments: 0..<8, 0..<3)
+    func aDrainEndsWithoutALossOrIsReportedAsStalled(corrupt: Int, drained: Int) throws {
+        var cluster = try DatasetCluster(servers: "a", disks: 5)
+        try cluster.add("r", ["s"], as: "2+1")
+        let disk = try cluster.holders("s")[drained]
+        let fragments = cluster.state.files(of: try cluster.record("s")).dropFirst()
+        for (number, file) in fragments.enumerated() where corrupt >> number & 1 == 1 {
+            try cluster.corrupt(file)
+        }
+        try cluster.run(.disk(.setDraining(disk, true)))
+        try cluster.converge()
+        let isDrained = cluster.state.areSpare([disk])
+        #expect(cluster.state.drainStalls.map(\.cause) == (isDrained ? [] : [.lostShard]))
+        #expect(cluster.state.roots(lostWithout: [disk]).isEmpty == isDrained)
+    }
+
     @Test func aReceiptListsTheWorkingDisksOfItsSigners() throws {
         var cluster = try DatasetCluster(servers: "abc", disks: 4)
         try cluster.add("r", ["s"], as: "4+2")
