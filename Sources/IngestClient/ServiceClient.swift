@@ -16,6 +16,10 @@ package final class ServiceClient: Sendable {
     package init(_ configurations: [ServiceConfiguration]) throws(ClientError) {
         // An endpoint must be shut down, so none is made before all are known to be valid.
         for configuration in configurations { _ = try configuration.tlsConfiguration() }
+        var configurations = configurations
+        for index in configurations.indices where configurations.count > 1 {
+            configurations[index].hasAlternative = true
+        }
         selector = EndpointSelector(try configurations.map(ServiceEndpoint.init))
     }
 
@@ -223,6 +227,9 @@ package final class ServiceClient: Sendable {
             }
         }
     }
+
+    /// Makes the next request probe its address first.
+    func noteFailure() { selector.noteFailure() }
 
     /// Describes an error that occurred while a response was read.
     func translated(_ error: any Error) -> any Error {

@@ -72,8 +72,9 @@ final class ServiceBlocks: BlockSupply {
                 return Sections(stream: ContentStream(response.body, client)) { [addresses] in
                     addresses.noteFailure(of: endpoint)
                 }
-            } catch is ClientError {
+            } catch let error as ClientError {
                 addresses.noteFailure(of: endpoint)
+                if error.isOfPeer { client.noteFailure() }
             }
         }
         do {

@@ -77,6 +77,8 @@ final class ServiceEndpoint: Sendable {
         // Uploads at once, and as many again for what is asked beside them.
         settings.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 128
         let patience = min(configuration.idleTimeout.components.seconds, 2_000_000) * 1000
+        let hangs =
+            configuration.hasAlternative ? HangDetector(address: configuration.baseURL) : nil
         settings.http1_1ConnectionDebugInitializer = { channel in
             // Answers carry whole datasets: large receives cost a third of small ones.
             channel.setOption(
@@ -88,9 +90,13 @@ final class ServiceEndpoint: Sendable {
                     ChannelOptions.Types.SocketOption(
                         level: .tcp, name: .init(rawValue: TCP_USER_TIMEOUT)),
                     value: .init(patience))
+            }.flatMap {
+                hangs?.watch(channel) ?? channel.eventLoop.makeSucceededVoidFuture()
             }
         }
-        return HTTPClient(eventLoopGroupProvider: .singleton, configuration: settings)
+        let http = HTTPClient(eventLoopGroupProvider: .singleton, configuration: settings)
+        hangs?.sendProbes(with: http)
+        return http
     }
 
     var address: String { configuration.baseURL }
