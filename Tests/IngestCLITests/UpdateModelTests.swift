@@ -108,6 +108,27 @@ struct UpdateModelTests {
         }
     }
 
+    @Test(arguments: UInt64(1)...4)
+    func concurrentUpdatesLeaveOneOfTheirVersions(seed: UInt64) async throws {
+        var random = Generator(state: seed)
+        let (source, place) = (try TemporaryDirectory(), try TemporaryDirectory())
+        let (store, copy) = (MemoryBlocks(), place.path + (seed.isMultiple(of: 2) ? "" : "/new"))
+        var versions: [(root: CID, tree: Tree)] = []
+        for _ in 0..<2 {
+            for _ in 0..<20 { try edit(source, names: ["a", "b", "c", "d"], place, &random) }
+            let root = try await store.add(FileTree(source, "chunker=size-16"))
+            versions.append((root, try read(source.path)))
+        }
+        try await withThrowingDiscardingTaskGroup { group in
+            for root in [0, 1, 1].map({ versions[$0].root }) {
+                group.addTask {
+                    try await TestDownload(store).update(root, copy, UpdateSettings(deletes: true))
+                }
+            }
+        }
+        #expect(versions.map(\.tree).contains(try read(copy)))
+    }
+
     // MARK: The model
 
     private func isHidden(_ path: String) -> Bool { path.hasPrefix(".") || path.contains("/.") }

@@ -39,8 +39,9 @@ extension Download {
         _ destination: Destination, _ settings: UpdateSettings, mayDelete: () -> Bool = { true }
     ) async throws -> Int? {
         if item.node.isDirectory, destination.existingDirectory == nil {
-            _ = try await save(to: destination)
-            return 0
+            if try await create(destination) { return 0 }
+            let created = try Destination(destination.path, defaultName: destination.name)
+            return try await self.update(created, settings, mayDelete: mayDelete)
         }
         let traversal = makeTraversal(for: destination)
         let update = CopyUpdate(
@@ -51,9 +52,15 @@ extension Download {
             ? ResumedDirectories(root: destination.parent, stored: item.metadata) : nil
         var deletedCount: Int?
         do {
-            try await compare(destination, traversal, update)
-            if !settings.deletes || omissions.isEmpty && mayDelete() {
-                deletedCount = try await update.finish(in: destination.parent)
+            let turn = try await UpdateTurn(
+                of: root == nil ? destination.name : nil, in: destination.parent,
+                shownAs: savedPath(destination), notify: notify)
+            try await withCleanup(turn.end) {
+                try await compare(destination, traversal, update)
+                try turn.check()
+                if !settings.deletes || omissions.isEmpty && mayDelete() {
+                    deletedCount = try await update.finish(in: destination.parent)
+                }
             }
         } catch {
             root?.abandon(notify: notify)
@@ -66,6 +73,19 @@ extension Download {
             stamping: destination.parent, streams,
             isComplete: omissions.isEmpty && traversal.selection.included.isEmpty)
         return deletedCount
+    }
+
+    /// - Returns: `false` if another update has created the directory meanwhile.
+    private func create(_ destination: Destination) async throws -> Bool {
+        let turn = try await UpdateTurn(
+            of: destination.name, in: destination.parent, shownAs: destination.path, notify: notify)
+        return try await withCleanup(turn.end) {
+            if try destination.parent.loadStatus(destination.name)?.kind == .directory {
+                return false
+            }
+            _ = try await save(to: destination)
+            return true
+        }
     }
 
     private func list(

@@ -26,6 +26,10 @@ final class CopyRecords: Sendable {
     private let notify: NoticeHandler
     /// A lock, because entries are visited concurrently. `nil` after an error.
     private let state = Mutex<State?>(nil)
+    private let firstMissingPath = Mutex<RawPath?>(nil)
+
+    /// A file that this run has written, but that `save` did not find.
+    var missingPath: RawPath? { firstMissingPath.withLock(\.self) }
 
     /// - Parameter copy: The absolute path of the local directory.
     init(of copy: [UInt8], home: String, notify: @escaping NoticeHandler) {
@@ -115,8 +119,10 @@ final class CopyRecords: Sendable {
             var cursor = ByteCursor(bytes)
             let path = try cursor.path()
             let cid = try cursor.cid()
-            guard let status = try root.loadStatus(RawPath(names: path).bytes),
-                try Self.identity(status) == cursor.run(), let stamp = FileStamp(status)
+            guard let status = try root.loadStatus(RawPath(names: path).bytes) else {
+                return firstMissingPath.withLock { $0 = $0 ?? RawPath(names: path) }
+            }
+            guard try Self.identity(status) == cursor.run(), let stamp = FileStamp(status)
             else { return }
             keep(path, cid, stamp)
         }

@@ -125,6 +125,12 @@ package struct Download: Sendable {
         if let records = restorer.traversal.records, let root = try? destination.openDirectory() {
             await records.save(
                 stamping: root, streams, isComplete: destination.existingDirectory == nil)
+            // An omitted directory is removed together with the files that were written to it.
+            if omissions.isEmpty, let path = records.missingPath {
+                throw DownloadError.failed(
+                    "another program removed \(path) during the download; complete "
+                        + "\(savedPath(destination)) with get --resume")
+            }
         }
         return savedPath(destination)
     }

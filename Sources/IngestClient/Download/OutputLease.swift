@@ -26,6 +26,8 @@ final class OutputLease: Sendable {
             guard error.isAlreadyThere else { throw error }
             return nil
         }
+        // Where locks work, the next process on this machine need not wait for the expiry.
+        _ = flock(file.number, LOCK_EX | LOCK_NB)
         let holder = PartialName.machine + PartialName.randomTag
         do {
             try file.writeAll(holder, at: 0)
@@ -62,6 +64,20 @@ final class OutputLease: Sendable {
     /// Whether there is a holder that a lock on this machine would not reveal.
     static func isHeldElsewhere(_ name: [UInt8], in parent: Directory) throws -> Bool {
         try read(name, in: parent).map { !$0.starts(with: PartialName.machine) } ?? false
+    }
+
+    /// Removes the file of a holder on this machine that has exited.
+    static func removeIfUnlocked(_ name: [UInt8], in parent: Directory) throws -> Bool {
+        guard let seen = try read(name, in: parent), seen.starts(with: PartialName.machine) else {
+            return false
+        }
+        var isRemoved = false
+        try PartialName.ifUnlocked(name, in: parent) {
+            guard try read(name, in: parent) == seen else { return }
+            try parent.removeTree(name)
+            isRemoved = true
+        }
+        return isRemoved
     }
 
     /// Removes the file of a holder that has stopped, which takes up to `timing.expiry` to see.

@@ -53,6 +53,11 @@ struct PartialName {
     /// A hidden name that no other process uses.
     static var unique: [UInt8] { hidden(tag: randomTag) }
 
+    /// The file that shows who is updating an entry, or for `nil`, the directory that has this file.
+    static func updateOwner(of name: [UInt8]?) throws -> [UInt8] {
+        try prefix + tag(of: Array("update/".utf8) + (name ?? [])) + suffix + ownerSuffix
+    }
+
     static var randomTag: [UInt8] {
         let bytes = (0..<tagDigitCount / 2).map { _ in UInt8.random(in: 0...255) }
         return Array(Hexadecimal.text(bytes).utf8)

@@ -13,6 +13,7 @@ from cli.checks_client_versions import write_tree
 from client import DONE, LOCAL, NO_SPACE, PARTIAL, VERIFICATION_FAILED, Client
 from daemon import expect
 from forms import random_bytes
+from history.links import Link
 from ports import free_port
 
 FILES = {'a': b'first', 'd/large': random_bytes('large', 3000), 'd/z': b'last'}
@@ -130,6 +131,45 @@ def downloads_on_two_machines_leave_each_other_alone(bench):
 
 
 @mark('ci')
+def updates_of_one_copy_take_turns(bench):
+    share = Share(bench)
+    trees = [write_tree(bench.directory / name, {f'{name}{number}/f': b'1' for number in range(100)}) for name in 'ab']
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        roots, copy = [client.add(tree) for tree in trees], share.path / 'copy'
+        # The first round also creates the directory.
+        for _ in range(2):
+            machines = [{}, {}, {**share.variables, 'SHARE_MACHINE': 'another'}]
+            commands = [
+                client.start('get', '--update', '--delete', root, '-o', copy, **machine)
+                for root, machine in zip([roots[0], *roots], machines, strict=True)]
+            for command in commands:
+                command.end()
+            expect_same_tree(trees[0] if (copy / 'a0').exists() else trees[1], copy)
+            expect(os.listdir(share.path) == ['copy'], 'files are left: %s', os.listdir(share.path))
+
+
+@mark('ci')
+def a_download_notices_that_its_output_was_purged(bench):
+    tree = write_tree(bench.directory / 'tree', {'a': b'first', 'large': random_bytes('large', 8 * MIB)})
+    (scratch := bench.directory / 'scratch').mkdir()
+    with bench.daemon() as daemon:
+        client, link, purged = Client(bench, daemon.api), Link(daemon.api.port), []
+
+        def purge(_):
+            for path in scratch.glob('.ingest-*/a'):
+                path.unlink(missing_ok=True)
+                purged.append(path)
+            return 0 if purged else 0.2
+        link.on_response = purge
+        words = ['get', client.add(tree), '-o', scratch / 'copy']
+        error = client.run(*words, status=LOCAL, address=f'http://127.0.0.1:{link.port}')[1]
+        expect('removed a during the download' in error, 'unexpected error: %s', error)
+        client.run(*words, '--resume')
+        expect_same_tree(tree, scratch / 'copy')
+
+
+@mark('ci')
 def one_file_arrives_through_several_connections_and_addresses(bench):
     source, copy = bench.directory / 'file', bench.directory / 'copy'
     source.write_bytes(random_bytes('streams', 40 * MIB))
@@ -194,5 +234,6 @@ def a_copy_is_compared_listed_and_selected(bench):
 
 CHECKS = [
     a_download_reports_a_fault_at_any_call, an_update_converges_after_a_kill_at_any_call,
+    updates_of_one_copy_take_turns, a_download_notices_that_its_output_was_purged,
     downloads_on_two_machines_leave_each_other_alone, one_file_arrives_through_several_connections_and_addresses,
     an_update_transfers_and_reads_only_what_changed, a_copy_is_compared_listed_and_selected]
