@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import json
 import shutil
+import signal
 import subprocess
 import threading
 import time
@@ -16,7 +17,7 @@ from uploads.checks_resume import Resumable
 from datasets.checks_reuse import SHARD_BYTES, blocks_of, edited, expect_files, first_version, partial_car, upload
 from client import DONE, PARTIAL, Client
 from cluster import Cluster, copies, entries
-from daemon import eventually, expect
+from daemon import CheckFailed, eventually, expect
 from forms import add
 from standing import ANY_ERROR, expects_errors
 from wire import WireError
@@ -135,7 +136,14 @@ def a_power_failure_at_any_step_of_compaction_loses_nothing(bench):
         shutil.copytree(saved, daemon.directory)
         undo.mkdir()
         daemon.environment = seam | {'INGESTD_DISK_FAULT': 'lost@' + point}
-        compact_until_failure(daemon.start())
+        try:
+            daemon.start()
+        except CheckFailed:
+            # A background worker can reach the point before the daemon listens.
+            if daemon.wait() != -signal.SIGKILL:
+                raise
+        else:
+            compact_until_failure(daemon)
         with contextlib.suppress(subprocess.TimeoutExpired):
             failures += daemon.process.wait(1) != 0
         daemon.kill()
