@@ -492,7 +492,7 @@ let package = Package(
         .testTarget(
             name: "ingestdTests",
             dependencies: [
-                "AsyncSupport", "CZlib", "ImportService", "SeededRandom", "Unpacking",
+                "AsyncSupport", "CZlib", "FileImport", "ImportService", "SeededRandom", "Unpacking",
                 "ClusterCore", "EditService", "EtcdClient", "EtcdSupervisor", "Importer",
                 "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset", "Recovery",
                 "ShardPlanner", "S3Protocol", "S3Server", "ShardReading", "Spill", "UploadService",

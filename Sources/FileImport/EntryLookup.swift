@@ -6,12 +6,15 @@ struct EntryLookup: Sendable {
     struct Listing: Sendable {
         let directory: Directory
         let names: [[UInt8]]
+        /// From after the names were read.
+        let status: FileStatus
         /// Held while the listing waits for the walk.
         var permit: DescriptorPermit?
 
         init(_ name: [UInt8], in parent: Directory, follows: Bool) throws {
             directory = try parent.openDirectory(name, followingLinks: follows)
             names = try directory.loadNames()
+            status = try directory.file.loadStatus()
         }
     }
 
@@ -65,7 +68,7 @@ struct EntryLookup: Sendable {
         do {
             return try describe(
                 name, in: directory, status, follows: input.followsSymlinks, isEarly: isEarly)
-        } catch let error as IOError where error.isNotFound {
+        } catch let error as IOError where error.isGone {
             return .missing
         }
     }

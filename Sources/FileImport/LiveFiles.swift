@@ -21,9 +21,7 @@ package struct LiveFiles: Sendable {
 
     /// Files that change from now on count as live.
     package init(keepsGoing: Bool) {
-        var now = timespec()
-        clock_gettime(CLOCK_REALTIME, &now)
-        start = now
+        start = .now
         self.keepsGoing = keepsGoing
     }
 
@@ -34,26 +32,32 @@ package struct LiveFiles: Sendable {
     }
 
     func isLive(_ file: FileDescriptor, _ status: FileStatus) -> Bool {
-        changedPaths.contains(file.path)
-            || (status.changedSeconds, Int(status.changedNanoseconds))
-                >= (Int64(start.tv_sec), start.tv_nsec)
+        changedPaths.contains(file.path) || status.hasChanged(since: start)
     }
 
     /// - Returns: `nil` if the file changed during every attempt.
-    func copy(_ file: FileDescriptor) async throws -> Copy? {
-        for pause in [.zero] + pauses {
+    /// - Throws: `FileChanged` if it was removed.
+    func copy(_ file: FileDescriptor, of entry: WalkedEntry) async throws -> Copy? {
+        if let bytes = entry.bytes {
+            let content = try ImportWorkshop.makeScratch().makeFile()
+            _ = try bytes.withUnsafeBytes(content.append)
+            return Copy(content: content, status: entry.status, stamp: entry.stamp)
+        }
+        for (attempt, pause) in ([.zero] + pauses).enumerated() {
             if pause > .zero { try await Task.sleep(for: pause) }
             do {
-                return try attemptCopy(file)
+                let reopened = try attempt > 0 ? entry.reopen?() : nil
+                return try attemptCopy(reopened?.file ?? file, reopened?.status ?? entry.status)
             } catch is FileChanged {
                 continue
+            } catch let error as IOError where error.isGone && error.path == file.path {
+                throw FileChanged(path: file.path)
             }
         }
         return nil
     }
 
-    private func attemptCopy(_ file: FileDescriptor) throws -> Copy {
-        let status = try file.loadStatus()
+    private func attemptCopy(_ file: FileDescriptor, _ status: FileStatus) throws -> Copy {
         let copy = Copy(
             content: try ImportWorkshop.makeScratch().makeFile(), status: status,
             stamp: FileStamp(status))
@@ -61,7 +65,7 @@ package struct LiveFiles: Sendable {
         for offset in stride(from: 0, to: copy.status.byteCount, by: 1 << 20) {
             try Task.checkCancellation()
             try buffer.withUnsafeMutableBytes { bytes in
-                let count = try file.fill(bytes, at: offset)
+                let count = try file.unlessGone { try file.fill(bytes, at: offset) }
                 try copy.status.checkUnchanged(file)
                 guard count == min(bytes.count, copy.status.byteCount - offset) else {
                     throw FileChanged(path: file.path)
@@ -80,5 +84,19 @@ package struct FileKeepsChanging: Error, CustomStringConvertible {
     package var description: String {
         "\(path) changed during every attempt to read it; add a snapshot, retry when it is no longer "
             + "being modified, or use --keep-going to store the other files"
+    }
+}
+
+extension timespec {
+    package static var now: timespec {
+        var now = timespec()
+        clock_gettime(CLOCK_REALTIME, &now)
+        return now
+    }
+}
+
+extension FileStatus {
+    package func hasChanged(since time: timespec) -> Bool {
+        (changedSeconds, Int(changedNanoseconds)) >= (Int64(time.tv_sec), time.tv_nsec)
     }
 }

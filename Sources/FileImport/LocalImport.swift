@@ -44,6 +44,9 @@ package struct LocalImport {
             if let error = error as? IOError, case .endOfFile = error.cause {
                 throw FileChanged(path: error.path)
             }
+            if let error = error as? IOError, error.operation == "read", error.isGone {
+                throw FileChanged(path: error.path)
+            }
             throw error
         }
     }
@@ -111,7 +114,7 @@ package struct LocalImport {
             }
         case .file(let file):
             if let live = input.live, live.isLive(file, entry.status) {
-                guard let copy = try await live.copy(file) else {
+                guard let copy = try await live.copy(file, of: entry) else {
                     return try await skip(changing: file, at: entry.path)
                 }
                 try await add(copy, of: entry)

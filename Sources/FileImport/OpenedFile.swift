@@ -12,17 +12,37 @@ struct OpenedFile: Sendable {
     /// Held while the file waits for the walk.
     var permit: DescriptorPermit?
 
-    init(_ name: [UInt8], in directory: Directory, follows: Bool, latency: CallLatency) throws {
-        do {
-            file = try latency.measure { try directory.openFile(name, followingLinks: follows) }
-        } catch let error as IOError where error.code == ELOOP && !follows {
-            // A symlink has taken its place.
-            throw FileChanged(path: error.path)
+    private static let attemptLimit = 3
+
+    /// A share that identifies files by path, such as SSHFS, reports the status of a replacement for
+    /// a descriptor that still reads the old content. So a status counts only if it was also seen
+    /// before the file was opened, and a file that has changed must be opened again.
+    ///
+    /// - Parameter seen: An earlier status of the same name.
+    init(
+        _ name: [UInt8], in directory: Directory, seen: FileStatus, follows: Bool,
+        latency: CallLatency
+    ) throws {
+        func open() throws -> FileDescriptor {
+            do {
+                return try latency.measure { try directory.openFile(name, followingLinks: follows) }
+            } catch let error as IOError where error.code == ELOOP && !follows {
+                // A symlink has taken its place.
+                throw FileChanged(path: error.path)
+            }
         }
-        status = try file.loadStatus()
-        stamp = FileStamp(status)
+        var (before, opened) = (seen, try open())
+        var after = try opened.loadStatus()
+        for _ in 1..<Self.attemptLimit where !before.hasSameContent(as: after) {
+            (before, opened) = (after, try open())
+            after = try opened.loadStatus()
+        }
         // It may have been replaced since its kind was looked at.
-        guard status.kind == .file else { throw FileChanged(path: file.path) }
+        guard after.kind == .file else { throw FileChanged(path: opened.path) }
+        file = opened
+        // With the earlier status, the reader of a file that keeps changing notices that.
+        status = before.hasSameContent(as: after) ? after : before
+        stamp = FileStamp(status)
         if status.byteCount == 0 { try checkIsEmpty() }
     }
 
@@ -37,10 +57,14 @@ struct OpenedFile: Sendable {
     }
 
     /// A file can wait for hours behind a large one. A change in that time is no conflict.
-    mutating func refreshUnlessRead() throws {
-        guard bytes == nil else { return }
-        status = try file.loadStatus()
-        stamp = FileStamp(status)
+    ///
+    /// - Returns: `false` if the file must be opened again.
+    mutating func refreshUnlessRead() throws -> Bool {
+        guard bytes == nil else { return true }
+        let now = try file.loadStatus()
+        guard status.hasSameContent(as: now) else { return false }
+        (status, stamp) = (now, FileStamp(now))
+        return true
     }
 
     private func checkIsEmpty() throws {
@@ -58,7 +82,7 @@ extension FileStatus {
     func read(_ range: Range<Int>, of file: FileDescriptor) throws -> [UInt8] {
         let bytes = try [UInt8](unsafeUninitializedCapacity: range.count) { buffer, count in
             let room = UnsafeMutableRawBufferPointer(start: buffer.baseAddress, count: range.count)
-            count = try file.fill(room, at: range.lowerBound)
+            count = try file.unlessGone { try file.fill(room, at: range.lowerBound) }
         }
         try checkUnchanged(file)
         guard bytes.count == range.count else { throw FileChanged(path: file.path) }

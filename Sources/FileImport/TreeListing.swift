@@ -24,7 +24,8 @@ final class TreeListing {
     private let tree: AddInput.Tree
     private let input: AddInput
     private let lookup: EntryLookup
-    private var isStarted = false
+    /// When the first directory was listed; `nil` before that.
+    private var startTime: timespec?
     private var directories: [WalkedDirectory] = []
     private(set) var omissions = WalkOmissions()
 
@@ -36,8 +37,8 @@ final class TreeListing {
 
     /// After an error, the next call continues with the following entry.
     func next() throws -> Entry? {
-        if !isStarted {
-            isStarted = true
+        if startTime == nil {
+            startTime = .now
             return try start()
         }
         while let parent = directories.last {
@@ -66,7 +67,7 @@ final class TreeListing {
         while true {
             do {
                 return try call()
-            } catch let error as IOError where error.isNotFound {
+            } catch let error as IOError where error.isGone {
                 guard try isStillListed(name, in: parent) else { return nil }
                 attemptCount += 1
                 if attemptCount < Self.attemptLimit { continue }
@@ -142,6 +143,12 @@ final class TreeListing {
         var shown: String { RawPath(bytes: path.joined).description }
         switch finding {
         case .file(let status):
+            // It may have taken the name of a file that was moved, as in a log rotation.
+            if let parent, !parent.isReportedAsChanged, isNew(status),
+                isNew(try parent.directory.file.loadStatus())
+            {
+                noteChange(of: parent)
+            }
             if input.preservesMode {
                 omissions.warnings.note(fileMode: status.permissions, at: shown)
             }
@@ -159,10 +166,21 @@ final class TreeListing {
                 try early
                 ?? EntryLookup.Listing(name, in: parent?.directory ?? .current, follows: follows)
             if follows { try rejectCycle(listing.directory, status) }
-            directories.append(WalkedDirectory(listing, status: status, path: path.components))
+            let entered = WalkedDirectory(listing, status: status, path: path.components)
+            if parent != nil, isNew(listing.status) { noteChange(of: entered) }
+            directories.append(entered)
             return Entry(path: path, kind: .directory, status: status, parent: parent, name: name)
         case .special, .ignored, .hidden, .clientDirectory, .missing: return nil
         }
+    }
+
+    private func isNew(_ status: FileStatus) -> Bool {
+        startTime.map(status.hasChanged(since:)) ?? false
+    }
+
+    private func noteChange(of directory: WalkedDirectory) {
+        directory.isReportedAsChanged = true
+        omissions.noteChangedDirectory(at: directory.directory.file.path)
     }
 
     private func rejectCycle(_ directory: Directory, _ status: FileStatus) throws {

@@ -20,6 +20,8 @@ package struct WalkedEntry {
     /// The content of a small file that was read in advance.
     package var bytes: [UInt8]?
     package var cached = CachedFile()
+    /// Opens the file that has this entry's name now.
+    var reopen: (@Sendable () throws -> OpenedFile)?
 
     package var kind: EntryKind {
         switch content {
@@ -125,8 +127,8 @@ package final class TreeWalk {
     private func opener(of listed: TreeListing.Entry) -> @Sendable () throws -> OpenedFile {
         let directory = listed.parent?.directory ?? .current
         let follows = listing.followsLinks(in: listed.parent)
-        return { [name = listed.name, latency] in
-            try OpenedFile(name, in: directory, follows: follows, latency: latency)
+        return { [name = listed.name, status = listed.status, latency] in
+            try OpenedFile(name, in: directory, seen: status, follows: follows, latency: latency)
         }
     }
 
@@ -147,7 +149,7 @@ package final class TreeWalk {
             if opened.stamp != entry.stamp { cached.prefix = nil }
             return WalkedEntry(
                 path: path, content: .file(opened.file), status: opened.status, stamp: opened.stamp,
-                bytes: opened.bytes, cached: cached)
+                bytes: opened.bytes, cached: cached, reopen: opener(of: entry.listed))
         }
     }
 
@@ -155,7 +157,7 @@ package final class TreeWalk {
         var call = entry.call
         func attempt() throws -> OpenedFile? {
             guard var file = try call.take()?.wait() else { return try opener(of: entry.listed)() }
-            if readsFiles { try file.refreshUnlessRead() }
+            if readsFiles, try !file.refreshUnlessRead() { return try opener(of: entry.listed)() }
             return file
         }
         guard let parent = entry.listed.parent else { return try attempt() }
@@ -187,13 +189,16 @@ package struct FileChanged: Error, CustomStringConvertible {
 extension FileStatus {
     /// - Throws: `FileChanged` if the open file may have been written since this status was read.
     package func checkUnchanged(_ file: FileDescriptor) throws {
-        let now = try file.loadStatus()
+        let now = try file.unlessGone { try file.loadStatus() }
+        guard hasSameContent(as: now) else { throw FileChanged(path: file.path) }
+    }
+
+    func hasSameContent(as now: FileStatus) -> Bool {
         // A writer can restore the mtime, but not the ctime. A chmod or a new hard link moves it too.
         let isChangeTimeExplained =
             (now.changedSeconds, now.changedNanoseconds) == (changedSeconds, changedNanoseconds)
             || now.permissions != permissions || now.linkCount != linkCount
-        guard now.byteCount == byteCount, now.modifiedSeconds == modifiedSeconds,
-            now.modifiedNanoseconds == modifiedNanoseconds, isChangeTimeExplained
-        else { throw FileChanged(path: file.path) }
+        return now.byteCount == byteCount && now.modifiedSeconds == modifiedSeconds
+            && now.modifiedNanoseconds == modifiedNanoseconds && isChangeTimeExplained
     }
 }

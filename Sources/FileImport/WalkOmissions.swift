@@ -22,6 +22,10 @@ package struct WalkOmissions: Sendable {
     package var vanishedPaths: [String] = []
     /// Entries that a second listing showed when the walk could no longer visit them.
     package var latePaths: [String] = []
+    /// The first directories that changed during the walk, before it had read them. An entry may
+    /// have moved from one of them to a directory that had been listed already.
+    package var changedDirectories: [String] = []
+    package var changedDirectoryCount = 0
     /// The client's own cache and state directories.
     package var clientPaths: [String] = []
     /// For each name in `formatFileNames`, the first hidden entry that has it.
@@ -30,6 +34,15 @@ package struct WalkOmissions: Sendable {
 
     /// The metadata files of Zarr version 2, without which its chunks cannot be read.
     static let formatFileNames: Set = [".zarray", ".zattrs", ".zgroup", ".zmetadata"]
+
+    private static let namedDirectoryLimit = 10
+
+    mutating func noteChangedDirectory(at location: String) {
+        changedDirectoryCount += 1
+        if changedDirectories.count < Self.namedDirectoryLimit {
+            changedDirectories.append(location)
+        }
+    }
 
     mutating func noteHidden(_ name: [UInt8], at location: @autoclosure () -> String) {
         hiddenCount += 1

@@ -9,6 +9,7 @@ final class WalkedDirectory {
     let status: FileStatus
     /// Its names in the upload, beginning with the argument's own.
     let path: [[UInt8]]
+    var isReportedAsChanged = false
     private let firstNames: [[UInt8]]
     private var unstarted: ArraySlice<[UInt8]>
     private var started: [(name: [UInt8], call: PendingCall<EntryLookup.Finding>)] = []
@@ -51,7 +52,7 @@ final class WalkedDirectory {
             names = try directory.loadNames()
         } catch {
             // A directory that has been removed has no names.
-            guard error.isNotFound else { throw error }
+            guard error.isGone else { throw error }
         }
         var all = relisted?.all ?? Set(firstNames)
         let added = names.filter { all.insert($0).inserted }

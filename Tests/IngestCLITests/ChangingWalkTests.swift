@@ -58,6 +58,42 @@ struct ChangingWalkTests {
         #expect(walk.omissions.vanishedPaths == [place.path + "/running"])
     }
 
+    @Test(arguments: 1...7, ["a", "b", "c"])
+    func aFileThatMovesAtAnyStepIsWalkedOrReported(step: Int, origin: String) throws {
+        for name in ["a/keep", "b/keep", "c/keep", origin + "/moved"] { try place.write(name, "x") }
+        let walk = try makeWalk(overlaps: false)
+        let seen = try (0..<step).compactMap { _ in try walk.next()?.path.components.last }
+        awaitNextTick()
+        let (directory, target) = ("\(place.path)/\(origin)", origin == "a" ? "c" : "a")
+        try FileManager.default.moveItem(
+            atPath: directory + "/moved", toPath: "\(place.path)/\(target)/moved")
+        let isWalked =
+            rest(of: walk).contains { $0.hasSuffix("/moved") } || seen.contains(Array("moved".utf8))
+        #expect(
+            isWalked || walk.omissions.vanishedPaths == [directory + "/moved"]
+                || walk.omissions.changedDirectories.contains(directory))
+    }
+
+    @Test func aRotationInTheCurrentDirectoryIsReported() throws {
+        for name in ["a", "log"] { try place.write(name, "x") }
+        let walk = try makeWalk(overlaps: false)
+        _ = try walk.next()
+        awaitNextTick()
+        try FileManager.default.moveItem(atPath: place.path + "/log", toPath: place.path + "/log.1")
+        try place.write("log", "")
+        #expect(rest(of: walk) == ["a", "log"])
+        #expect(walk.omissions.changedDirectories == [place.path])
+    }
+
+    /// File times come from a clock that lags by up to one tick.
+    private func awaitNextTick() {
+        let now = timespec.now
+        var coarse = timespec()
+        while (coarse.tv_sec, coarse.tv_nsec) <= (now.tv_sec, now.tv_nsec) {
+            clock_gettime(CLOCK_REALTIME_COARSE, &coarse)
+        }
+    }
+
     @Test func aBrokenLinkIsUnreadableWhenTheWalkKeepsGoing() throws {
         try place.write("z", "x")
         try link("broken", to: "gone")

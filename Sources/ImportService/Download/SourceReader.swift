@@ -39,6 +39,8 @@ enum ListedItem: Sendable {
     case omitted(name: [UInt8])
     /// It was removed or renamed during the listing.
     case vanished(name: [UInt8])
+    /// It changed before it was listed, so an entry may have moved to one that was listed earlier.
+    case changedDirectory(name: [UInt8])
 }
 
 /// What identifies one body of an object.

@@ -60,6 +60,12 @@ final class SortedObjects {
         case .vanished(let name):
             report.warned.add(
                 path: shown(name), reason: "it was removed or renamed during the listing")
+        case .changedDirectory(let name):
+            report.warned.add(
+                path: shown(name),
+                reason:
+                    "it changed during the listing, so entries that were moved from there may be missing"
+            )
         case .object(let object): try add(object)
         case .skipped(let name, let reason):
             report.skipped.add(path: shown(name), reason: reason)

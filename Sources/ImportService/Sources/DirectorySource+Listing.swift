@@ -1,3 +1,5 @@
+import FileImport
+import Glibc
 import PosixIO
 import Synchronization
 
@@ -33,6 +35,7 @@ extension DirectorySource {
     private static let sliceCount = 16
 
     func list(_ emit: (ListedItem) throws -> Void) async throws {
+        let start = timespec.now
         let root = try await run { [self] in try examineRoot() }
         if case .failure(_, let reason, _) = root { throw SourceFault(.permanent, reason) }
         // A stack, so that few directories are open at a time.
@@ -51,7 +54,7 @@ extension DirectorySource {
             var runningCount = 0
             while runningCount > 0 || !pending.isEmpty {
                 while runningCount < Self.threadCount, let job = pending.popLast() {
-                    group.addTask { try await self.perform(job) }
+                    group.addTask { try await self.perform(job, since: start) }
                     runningCount += 1
                 }
                 if let findings = try await group.next() { try take(findings) }
@@ -60,7 +63,7 @@ extension DirectorySource {
         }
     }
 
-    private func perform(_ job: Job) async throws -> Findings {
+    private func perform(_ job: Job, since start: timespec) async throws -> Findings {
         let path =
             switch job {
             case .read(let path): path
@@ -70,7 +73,12 @@ extension DirectorySource {
             return try await run { [self] in
                 guard case .examine(let names, let listing) = job else {
                     let listing = try Listing(openDirectory(at: path), at: path)
-                    return Findings(jobs: Self.jobs(examining: listing.names, in: listing))
+                    let isChanged =
+                        try !path.isEmpty
+                        && listing.directory.file.loadStatus().hasChanged(since: start)
+                    return Findings(
+                        items: isChanged ? [.changedDirectory(name: path)] : [],
+                        jobs: Self.jobs(examining: listing.names, in: listing))
                 }
                 return try examine(names, in: listing)
             }

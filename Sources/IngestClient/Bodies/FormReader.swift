@@ -67,7 +67,7 @@ final class FormReader: PieceReader, @unchecked Sendable {
                 }
             }
             // Not from where the last read ended: bytes may have been passed over.
-            return try file.fill(room, at: offset)
+            return try file.unlessGone { try file.fill(room, at: offset) }
         }
     }
 

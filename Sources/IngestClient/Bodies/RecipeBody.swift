@@ -110,7 +110,7 @@ final class RecipeBody: SourceBody, @unchecked Sendable {
             // A write with a restored mtime looks like a chmod, so only the content can tell.
             let isIntact = try piece.withBytes { try Self.matchesCID(section, $0.suffix(count)) }
             guard isIntact ?? source.stamp.isEmpty else { throw FileChanged(path: file.path) }
-        } catch let error as IOError where error.isAboutKind {
+        } catch let error as IOError where error.isAboutKind || error.isGone {
             throw SourceChanged(by: error)
         }
     }

@@ -191,6 +191,14 @@ struct SourceFlags: ParsableArguments {
         for path in omissions.flatMap(\.vanishedPaths) {
             Console.shared.warn("\(path) was removed or renamed while the source was read")
         }
+        for walk in omissions where walk.changedDirectoryCount > 0 {
+            let otherCount = walk.changedDirectoryCount - walk.changedDirectories.count
+            Console.shared.warn(
+                walk.changedDirectories.joined(separator: ", ")
+                    + (otherCount > 0 ? " and \(otherCount) more" : "")
+                    + " changed while the source was read, so entries that were moved from there "
+                    + "may be missing; run the command again to include them")
+        }
         let late = omissions.flatMap(\.latePaths)
         for path in late {
             Console.notify("skipped \(path): it appeared after its directory had been read")

@@ -3,7 +3,9 @@
    Each write, sync, rename and removal, and each close of a file with unflushed writes, is logged to SHARE_LOG.
    Call number SHARE_FAULT fails with EDQUOT, or kills the process if SHARE_KILLS is set. A failed close or sync loses
    the file's content.
-   With SHARE_MACHINE, the process is on another machine, which sees no locks of this one. */
+   With SHARE_MACHINE, the process is on another machine, which sees no locks of this one.
+   Read number SHARE_REMOVES removes its file first. As on NFS, an open file that was removed fails with ESTALE.
+   Before fstat number SHARE_REPLACES of a file, a shorter one takes its name. As on SSHFS, fstat describes that one. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -78,6 +80,48 @@ ssize_t write(int fd, const void *bytes, size_t count) {
 
 ssize_t pwrite(int fd, const void *bytes, size_t count, off_t offset) {
     return refuses_write(fd) ? refuse() : syscall(SYS_pwrite64, fd, bytes, count, offset);
+}
+
+static void find_path(int fd, char path[static 4096]) {
+    char link[40];
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    if (readlink(link, path, 4095) < 0) abort();
+    char *mark = strstr(path, " (deleted)");
+    if (mark) *mark = 0;
+}
+
+static int stat_by_path(int fd, struct stat *status) {
+    static _Atomic int stat_count;
+    char path[4096] = "", temporary[4096];
+    find_path(fd, path);
+    if (++stat_count == atoi(getenv("SHARE_REPLACES"))) {
+        snprintf(temporary, sizeof temporary, "%s/replacement", getenv("SHARE"));
+        int replacement = open(temporary, O_WRONLY | O_CREAT, 0644);
+        syscall(SYS_write, replacement, "new", 3);
+        syscall(SYS_close, replacement);
+        rename(temporary, path);
+    }
+    return stat(path, status);
+}
+
+int fstat(int fd, struct stat *status) {
+    if (syscall(SYS_fstat, fd, status)) return -1;
+    if (getenv("SHARE_REPLACES") && S_ISREG(status->st_mode) && is_watched(fd)) return stat_by_path(fd, status);
+    if (!getenv("SHARE_REMOVES") || status->st_nlink || !is_watched(fd)) return 0;
+    errno = ESTALE;
+    return -1;
+}
+
+ssize_t pread(int fd, void *bytes, size_t count, off_t offset) {
+    static _Atomic int read_count;
+    if (getenv("SHARE_REMOVES") && is_watched(fd)) {
+        char path[4096] = "";
+        struct stat status;
+        find_path(fd, path);
+        if (++read_count == atoi(getenv("SHARE_REMOVES"))) unlink(path);
+        if (fstat(fd, &status)) return -1;
+    }
+    return syscall(SYS_pread64, fd, bytes, count, offset);
 }
 
 int close(int fd) {

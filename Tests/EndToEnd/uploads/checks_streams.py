@@ -1,6 +1,7 @@
 """`add` and `put` send large sources in several streams, and keep what those have stored."""
 
 import contextlib
+import itertools
 import os
 import random
 import shutil
@@ -8,6 +9,7 @@ import signal
 
 from catalog import mark
 from cli.checks_client import expect_same_tree
+from cli.checks_client_copies import Share
 from cli.checks_client_versions import add, write_tree
 from cli.checks_resume_client import CountingProxy
 from client import INTERRUPTED, LOCAL, PARTIAL, REFUSED, Client
@@ -15,6 +17,7 @@ from cluster import MIB, Cluster
 from cluster_version import expect_newest_version
 from daemon import eventually, expect
 from forms import random_bytes
+from history.checks_late_writes import frozen
 
 # Enough for two streams.
 FILE_COUNT = 34
@@ -75,6 +78,58 @@ def streams_continue_when_one_of_their_servers_is_lost(bench):
         expect(not api.get_lines('/uploads'), 'an upload stays open')
         client.run('get', 'set', '-o', bench.directory / 'copy')
         expect_same_tree(tree, bench.directory / 'copy')
+
+
+@mark('ci')
+def streams_leave_a_server_that_hangs(bench):
+    tree = write_tree(bench.directory / 'tree', files('hung', 50))
+    with Cluster(bench) as cluster:
+        hung, api = cluster.peers[0], cluster.peers[1].api
+        expect_newest_version(hung)
+        client = Client(bench, api)
+        command = client.start(
+            'add', '-Q', '--rmin', 2, '--rmax', 2, '--limit-upload', '8MiB', '--timeout', '1h', tree,
+            address=','.join(peer.api.url for peer in cluster.peers))
+        eventually(lambda: open_group(api, 3), 'there are no three streams')
+        with frozen(hung):
+            command.process.wait(240)
+        output, error = command.end()
+        expect('stopped responding' in error, 'no stream noticed the hang: %s', error)
+        expect(output.strip() == client.add('--only-hash', tree), 'the root differs')
+        cluster.expect_up()
+        client.run('verify', output.strip())
+
+
+@mark('ci')
+def an_add_outlives_the_removal_of_the_file_that_it_reads(bench):
+    """Covers a form, a first upload in streams, and versions of both sizes, at random reads."""
+    share = Share(bench)
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        for number, count in enumerate([4, 4, 4, FILE_COUNT, FILE_COUNT]):
+            tree = write_tree(share.path / f'tree{count}', files(f'removed {number}', count))
+            options = ['--keep-going'] * (number == 2)
+            read = str(bench.random.randint(1, count))
+            output = client.run('add', '-Q', '--name', tree.name, *options, tree, SHARE_REMOVES=read, **share.variables)
+            expect(len(list(tree.glob('*/*'))) == count - 1, 'read %s removed no file', read)
+            expect(output[0].strip() == client.add('--only-hash', tree), 'the root differs after read %s', read)
+
+
+@mark('ci')
+def a_file_that_is_replaced_at_any_call_is_stored_in_one_state(bench):
+    share = Share(bench)
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        for options in [], ['--keep-going'], ['--name', 'set']:
+            for call in itertools.count(1):
+                old = f'old content {options} {call}'
+                tree = write_tree(share.path / 'tree', {'f': old.encode()})
+                root = client.run('add', '-Q', *options, tree, SHARE_REPLACES=str(call), **share.variables)[0].strip()
+                stored = client.run('cat', f'{root}/f')[0]
+                expect(stored in (old, 'new'), 'add %s stored %r after a replacement at call %d', options, stored, call)
+                if (tree / 'f').read_text() == old:
+                    break
+            expect(call > 1, 'the file was never replaced')
 
 
 @mark('ci')
@@ -260,6 +315,9 @@ def expect_rerun_reads_the_rest(bench, contents):
 CHECKS = [
     streams_spread_over_the_addresses_and_give_one_root,
     streams_continue_when_one_of_their_servers_is_lost,
+    streams_leave_a_server_that_hangs,
+    a_file_that_is_replaced_at_any_call_is_stored_in_one_state,
+    an_add_outlives_the_removal_of_the_file_that_it_reads,
     an_add_waits_for_stored_shards_whose_server_restarts,
     streams_store_versions_and_puts_with_compression,
     a_busy_daemon_gets_fewer_streams_and_a_working_client_keeps_its_lease,

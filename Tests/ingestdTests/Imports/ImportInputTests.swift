@@ -1,3 +1,4 @@
+import FileImport
 import Foundation
 import IngestAPI
 import Testing
@@ -89,6 +90,33 @@ struct ImportInputTests {
 
     @Test func aMissingAWSProfileIsRefused() {
         #expect(throws: ImportFailure.self) { try account("[default]", ["AWS_PROFILE": "lab"]) }
+    }
+
+    @Test func aMoveToADirectoryThatWasListedIsReported() async throws {
+        let (files, top) = (FileManager.default, NSTemporaryDirectory() + "move-\(UUID())")
+        // A leftover directory does not affect other tests.
+        defer { try? files.removeItem(atPath: top) }
+        try files.createDirectory(atPath: top + "/running/job", withIntermediateDirectories: true)
+        var settings = ImportSettings()
+        settings.sources = [try SourceURL("file://\(top)/")]
+        let source = try await DirectorySource.open(
+            settings.sources[0], permission: SourcePermission(settings, token: nil),
+            privatePaths: [], ignoring: IgnoreRules())
+        var changed: [String] = []
+        try await source.list { item in
+            if case .changedDirectory(let name) = item { changed.append(name.lossyText) }
+            guard case .object(let object) = item, object.name.lossyText == "running" else {
+                return
+            }
+            // File times come from a clock that lags by up to one tick.
+            let now = timespec.now
+            var coarse = timespec()
+            while (coarse.tv_sec, coarse.tv_nsec) <= (now.tv_sec, now.tv_nsec) {
+                clock_gettime(CLOCK_REALTIME_COARSE, &coarse)
+            }
+            try files.moveItem(atPath: top + "/running/job", toPath: top + "/job")
+        }
+        #expect(changed == ["running"])
     }
 
     @Test func anIdentityHasNoSecrets() throws {
