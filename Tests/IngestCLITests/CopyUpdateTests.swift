@@ -31,6 +31,17 @@ struct CopyUpdateTests {
         store.cids(containing: text).contains(where: store.requests.contains)
     }
 
+    @Test func aFileThatShrinksDuringItsComparisonDiffers() async throws {
+        let (place, blocks) = (try TemporaryDirectory(), MemoryBlocks())
+        try place.write("f", "content")
+        let path = place.path + "/f"
+        let download = try await TestDownload(blocks).open(blocks.add(FileTree(path)))
+        let local = try LocalCopy(.init(path, for: .read), download.streams)
+        #expect(try await local.hasContent(of: download.item))
+        try #require(truncate(path, 3) == 0)
+        #expect(try await !local.hasContent(of: download.item))
+    }
+
     @Test(arguments: layouts)
     func aComparisonDownloadsNoFileData(layout: String) async throws {
         try source.write("gone/file", "<absent>")

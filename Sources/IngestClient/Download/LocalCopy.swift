@@ -32,8 +32,9 @@ struct LocalCopy: Sendable {
             seconds: status.modifiedSeconds, nanoseconds: status.modifiedNanoseconds)
         let metadata = EntryMetadata(mode: status.permissions, mtime: time)
         return try await streams.onDisk {
-            try LeafReconstruction.block(
-                link.cid, content: file.readAll(count: status.byteCount, at: 0), metadata: metadata,
+            guard let content = try read(0..<status.byteCount) else { return nil }
+            return try LeafReconstruction.block(
+                link.cid, content: content, metadata: metadata,
                 verifier: BlockVerifier()
             ).map { try UnixFSItem(link.cid, $0) }
         }
@@ -108,7 +109,13 @@ struct LocalCopy: Sendable {
     private func read(_ bytes: Range<Int>) throws -> [UInt8]? {
         guard bytes.count <= CARReader.maximumBlockByteCount, bytes.upperBound <= status.byteCount
         else { return nil }
-        return try file.readAll(count: bytes.count, at: bytes.lowerBound)
+        do {
+            return try file.readAll(count: bytes.count, at: bytes.lowerBound)
+        } catch {
+            // A file that was shortened since it was opened differs.
+            guard case .endOfFile = error.cause else { throw error }
+            return nil
+        }
     }
 }
 
