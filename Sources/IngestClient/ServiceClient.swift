@@ -17,8 +17,9 @@ package final class ServiceClient: Sendable {
         // An endpoint must be shut down, so none is made before all are known to be valid.
         for configuration in configurations { _ = try configuration.tlsConfiguration() }
         var configurations = configurations
-        for index in configurations.indices where configurations.count > 1 {
-            configurations[index].hasAlternative = true
+        let addresses = configurations.map(\.baseURL)
+        for (index, own) in addresses.enumerated() {
+            configurations[index].alternatives = addresses.filter { $0 != own }
         }
         selector = EndpointSelector(try configurations.map(ServiceEndpoint.init))
     }

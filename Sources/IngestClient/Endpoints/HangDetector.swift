@@ -5,8 +5,10 @@ import Synchronization
 /// Ends the connections to a server that hangs, so that their requests can use another address.
 ///
 /// Silence alone proves nothing, because a commit can take minutes. A silent connection is therefore
-/// closed only if its server does not respond to a probe either.
+/// closed only if its server does not respond to a probe either, while another server does.
 final class HangDetector: Sendable {
+    private enum ProbeResult { case responded, timedOut, failed }
+
     private struct State {
         weak var http: HTTPClient?
         /// Unstructured, because all silent connections share it.
@@ -49,9 +51,13 @@ final class HangDetector: Sendable {
     private static let probeTimeout = TimeAmount.seconds(10)
 
     private let address: String
+    private let alternatives: [String]
     private let state = Mutex(State())
 
-    init(address: String) { self.address = address }
+    init(_ configuration: ServiceConfiguration) {
+        address = configuration.baseURL
+        alternatives = configuration.alternatives
+    }
 
     func sendProbes(with http: HTTPClient) { state.withLock { $0.http = http } }
 
@@ -64,28 +70,34 @@ final class HangDetector: Sendable {
 
     private func isServerHung() async -> Bool {
         let probe = state.withLock { state in
-            let probe = state.probe ?? Task { await self.probeTimesOut() }
+            let probe = state.probe ?? Task { await self.probeServers() }
             state.probe = probe
             return probe
         }
         return await probe.value
     }
 
-    private func probeTimesOut() async -> Bool {
+    private func probeServers() async -> Bool {
         defer { state.withLock { $0.probe = nil } }
+        // A daemon that is stopping refuses connections while it completes its requests.
+        guard await probe(address) == .timedOut else { return false }
+        for other in alternatives where await probe(other) == .responded { return true }
+        return false
+    }
+
+    private func probe(_ address: String) async -> ProbeResult {
         var request = HTTPClientRequest(url: address + "/livez")
         // Otherwise the probes would keep an unused connection open forever.
         request.headers.add(name: "Connection", value: "close")
         do {
             _ = try await state.withLock(\.http)?.execute(request, timeout: Self.probeTimeout)
-            return false
+            return .responded
         } catch {
-            // A daemon that is stopping refuses connections while it completes its requests.
             let timeouts: [HTTPClientError?] = [
                 .deadlineExceeded, .connectTimeout, .tlsHandshakeTimeout,
                 .getConnectionFromPoolTimeout,
             ]
-            return timeouts.contains(error as? HTTPClientError)
+            return timeouts.contains(error as? HTTPClientError) ? .timedOut : .failed
         }
     }
 }

@@ -14,8 +14,8 @@ package struct ServiceConfiguration: Sendable {
     package var proxy: ForwardProxy?
     /// How long nothing may arrive while an answer is awaited.
     package var idleTimeout = Duration.seconds(300)
-    /// Whether another address can take over, so that waiting for a server that hangs is pointless.
-    var hasAlternative = false
+    /// The other addresses of the service, which can take over from a server that hangs.
+    var alternatives: [String] = []
 
     var usesTLS: Bool { baseURL.hasPrefix("https:") }
 

@@ -78,7 +78,7 @@ final class ServiceEndpoint: Sendable {
         settings.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 128
         let patience = min(configuration.idleTimeout.components.seconds, 2_000_000) * 1000
         let hangs =
-            configuration.hasAlternative ? HangDetector(address: configuration.baseURL) : nil
+            configuration.alternatives.isEmpty ? nil : HangDetector(configuration)
         settings.http1_1ConnectionDebugInitializer = { channel in
             // Answers carry whole datasets: large receives cost a third of small ones.
             channel.setOption(
