@@ -32,7 +32,7 @@ NOT_REACHED = {
         'EtcdOutput trim: saveFile', 'EtcdOutput trim: truncate'),
     'only a rotation or a renewal does it': (
         'ClusterKeyring+File savePrivateFile: saveFile', 'IssuedCertificate completeReplacement: removeFile',
-        'IssuedCertificate completeReplacement: synchronizeDirectory'),
+        'IssuedCertificate completeReplacement: synchronizeDirectory', 'IssuedCertificate saveSeparately: removeFile'),
     'another command does it, while no daemon runs': (
         'RecoverCommand run: DirectoryLock',
         'StateCommand run: DirectoryLock', 'StateCommand run: DirectoryLock 2', 'StateCommand run: DirectoryLock 3',

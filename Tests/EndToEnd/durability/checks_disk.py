@@ -414,7 +414,8 @@ class Changes:
         with concurrent.futures.ThreadPoolExecutor(worker_count(self._bench)) as pool:
             list(pool.map(one, range(len(cases)), cases))
         expect(not failures, '%d of %d cases failed:\n%s', len(failures), len(cases), '\n'.join(failures))
-        left = [case for case in missed if case[1] in self.certain]
+        # Facts are written on a timer, so their changes depend on how long an ingest takes.
+        left = [case for case in missed if case[1] in self.certain and ' /facts' not in case[1]]
         # Two ingests under a varying load do not establish that a change is certain.
         allowed = self._bench.scaled(0, reduced=len(cases) // 2)
         expect(len(left) <= allowed, '%d of %d cases did not come up in %d runs each: %s',
