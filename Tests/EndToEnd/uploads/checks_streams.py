@@ -260,14 +260,16 @@ def an_add_keeps_its_progress_through_changes_and_kills(bench):
             words = ['add', '-Q', '--name', 'set', '--shard-size', '2MiB', '--retry-for', '60s', tree]
             generator.shuffle(faults)
             for fault in faults:
-                reached, proceed = proxy.stop_at(proxy.sent + generator.randrange(4 * MIB, 10 * MIB))
+                start = proxy.sent
+                reached, proceed = proxy.stop_at(start + generator.randrange(4 * MIB, 10 * MIB))
                 command = client.start(*words, '--limit-upload', '20MiB', address=proxy.address)
                 expect(reached.wait(120), 'nothing is sent')
                 allowed += _change(tree, generator) + proxy.will_fail()
                 if fault == 'daemon':
-                    # It has acknowledged nothing of the requests in progress.
-                    allowed += 10 * MIB
                     daemon.kill()
+                    # It has acknowledged nothing of the requests in progress, and only one of them was paused.
+                    proxy.ledger.fault(proxy.sent - start)
+                    allowed += proxy.sent - start
                     daemon.start()
                 command.process.send_signal(signal.SIGTERM if fault == 'interrupt' else signal.SIGKILL)
                 proxy.cut()
