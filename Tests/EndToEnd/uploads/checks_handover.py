@@ -155,7 +155,7 @@ def evict_shards(cluster):
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
-@mark('full')
+@mark('full', release_build=True)
 def one_command_survives_the_loss_of_two_coordinators(bench):
     size, generator, source = 1024 * MIB, random.Random(1), bench.directory / 'source'
     source.mkdir()
@@ -163,11 +163,15 @@ def one_command_survives_the_loss_of_two_coordinators(bench):
         (source / f'f{number}').write_bytes(generator.randbytes(size // 256))
     with SecureServers(bench, disks=6, erasure='8+4') as cluster, Relays(cluster) as relays:
         relays.pause_at(size * 3 // 8)
-        command = relays.client(cluster.peers).start('add', '-Q', '--name', 'set', '--shard-size', '32MiB', source)
-        first, _ = relays.await_sealed(command, size // 4)
+        # A second stream would idle during a pause and then read its spool, which counts as a disk read.
+        options = '--name', 'set', '--shard-size', '32MiB', '--streams', 1
+        command = relays.client(cluster.peers).start('add', '-Q', *options, source)
+        relays.await_sealed(command, size // 4)
+        first = _server_of_a_stream(cluster)
         first.kill()
         relays.pause_at(size * 6 // 8)
-        second, _ = relays.await_sealed(command, size // 2)
+        relays.await_sealed(command, size // 2)
+        second = _server_of_a_stream(cluster)
         start_all(cluster)
         deadline = time.monotonic() + 600
         while found := _misplaced(cluster):
@@ -187,6 +191,18 @@ def one_command_survives_the_loss_of_two_coordinators(bench):
         client = cluster.client()
         expect(root == client.add('--only-hash', '--rehash', source), 'the root differs')
         client.run('verify', 'set')
+
+
+def _server_of_a_stream(cluster):
+    api = cluster.running[0].api
+
+    def find():
+        streams = [stream for upload in api.get_lines('/uploads') for stream in upload.get('streams', [])]
+        statuses = [api.get_json(f'/uploads/{stream}') for stream in streams]
+        # Only a stream that is being written has space reserved.
+        coordinators = {status['coordinator'] for status in statuses if status.get('reserved_bytes')}
+        return next((server for server in cluster.running if server.id in coordinators), None)
+    return eventually(find, 'no running server has a stream')
 
 
 def _misplaced(cluster):
