@@ -139,7 +139,10 @@ extension PinsetState {
         for group in groups where group.placement.files.allSatisfy({ isReliable($0) }) {
             let shard = sample(of: group)
             let target = shard.redundancy.targetStrength
-            add(group.total.count, protection(of: shard, offline: []), target: target) {
+            let found = protection(of: shard, offline: [])
+            // Missing fragments weaken a shard in every placement, until repair rebuilds them.
+            if shard.redundancy.scheme != nil, found.holders < target { continue }
+            add(group.total.count, found, target: target) {
                 group.placement.demands.contains { isMisplaced(shard, for: $0, offline: []) }
             }
         }

@@ -60,6 +60,16 @@ struct DiskReportTests {
         #expect(cluster.state.roots(lostWithout: [disk]).isEmpty == isDrained)
     }
 
+    @Test(arguments: ["4+2", "8+4"], 0..<6)
+    func aShardThatAwaitsRepairDoesNotCallForAnotherHost(code: String, removed: Int) throws {
+        var cluster = try DatasetCluster(servers: "abc", disks: 5)
+        try cluster.add("r", ["s"], as: code)
+        let disk = try cluster.holders("s")[removed]
+        try cluster.run(.disk(.remove(disk, acceptingLoss: true)))
+        #expect(cluster.health("r") == .degraded)
+        #expect(cluster.state.survey(offline: []).shardsSharingAHost == 0)
+    }
+
     @Test func aReceiptListsTheWorkingDisksOfItsSigners() throws {
         var cluster = try DatasetCluster(servers: "abc", disks: 4)
         try cluster.add("r", ["s"], as: "4+2")
