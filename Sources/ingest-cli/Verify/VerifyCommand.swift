@@ -152,8 +152,7 @@ struct VerifyCommand: AsyncParsableCommand {
                 return try await readAll(root, blocks, meter)
             } catch  where Self.isAboutContent(error) {
                 Console.shared.printError(
-                    "ingest-cli: the download failed verification; checking each block individually"
-                )
+                    "ingest-cli: the download failed; checking each block individually")
                 let report = try await audit(root, table, blocks)
                 // A root that was removed meanwhile is refused here: it has lost nothing.
                 _ = try await client.shardTable(report.root)
