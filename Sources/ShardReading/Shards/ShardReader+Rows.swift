@@ -3,7 +3,7 @@ import NIOCore
 import ShardPlanner
 import ShardStorage
 
-/// The last resort for a block whose rows are corrupt in different fragments.
+/// Reads a block whose rows are corrupt in different fragments.
 extension ShardReader {
     /// Decodes each row of a range without the fragments whose cell fails its checksum.
     ///

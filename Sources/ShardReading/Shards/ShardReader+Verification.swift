@@ -120,10 +120,10 @@ extension ShardReader {
                 let files = wrong[number] ?? []
                 // An examination would otherwise have every intact fragment read a second time.
                 if windows == nil || files.isDisjoint(with: marked) { suspects.formUnion(files) }
-                guard let fetched = try await fetchByRows(ranges[number], at: placement),
-                    let content = try await check([(number, fetched)])[0]
-                else { continue }
-                outcomes[number] = .success(content)
+                let content = try await combineParts(of: ranges[number], at: placement) {
+                    try await check([(number, $0)])[0]
+                }
+                if let content { outcomes[number] = .success(content) }
             }
         }
         if windows != nil { suspects.subtract(marked) }
@@ -131,6 +131,18 @@ extension ShardReader {
             await files.requestInspection(of: file, on: placement.holders[file.peer])
         }
         return (outcomes, masked)
+    }
+
+    /// For a range that no single choice of files yields: chooses files by row, and then by sector.
+    private func combineParts(
+        of range: ShardRange, at placement: Placement, check: (Fetched) async throws -> ByteBuffer?
+    ) async throws -> ByteBuffer? {
+        if let fetched = try await fetchByRows(range, at: placement),
+            let content = try await check(fetched)
+        {
+            return content
+        }
+        return try await combineSectors(of: range, at: placement, check: check)
     }
 
     private func attempt(

@@ -92,6 +92,27 @@ def an_offline_server_starts_no_salvage_and_its_return_heals(bench):
         expect(len(shards) == 1, 'the shard was copied: %s', shards)
 
 
+@expects_errors(CORRUPTION, DISK_FAULTS)
+@mark('ci')
+def nearby_bad_sectors_in_five_fragments_lose_nothing_and_heal(bench):
+    with Servers(bench, disks=4, erasure='8+4', environment=SETTINGS) as cluster:
+        api = cluster.peers[0].api
+        client = Client(bench, api)
+        root = add(api, entries(FILES), name='data', shard_size=32 * MIB).root
+        shard, = api.get_json('/shards/' + root)['shards']
+        for holder in shard['peers']:
+            if holder['fragment'] < 5:
+                offset = 300_000 + 4096 * holder['fragment']
+                corrupt_sector([disk.path for disk in cluster.disks], holder['file'], offset)
+        for peer in cluster.peers:
+            Client(bench, peer.api).run('scrub', '--start', '--wait', status=(DONE, VERIFICATION_FAILED))
+        expect(not (lost := listed(client, '--lost')), 'files are lost: %s', lost)
+        # Repair cannot rebuild the row, so this waits for the salvage.
+        client.run('status', 'data', '--wait', '3m')
+        expect(saved(bench, client) == FILES.keys(), 'files are missing')
+
+
 CHECKS = [
+    nearby_bad_sectors_in_five_fragments_lose_nothing_and_heal,
     a_lost_server_and_a_bad_sector_lose_only_the_files_of_one_row,
     an_offline_server_starts_no_salvage_and_its_return_heals]

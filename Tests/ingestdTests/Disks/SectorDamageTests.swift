@@ -42,6 +42,16 @@ struct SectorDamageTests {
         #expect(lossCount > 0 || Self.seeds.count < 8, "no seed has lost a file")
     }
 
+    @Test func sectorsThatDoNotOverlapLoseNothing() async throws {
+        try await InProcessAPI.run(diskCount: 4) { api in
+            for seed in Self.seeds.prefix(8) {
+                var trial = DamageTrial(api: api, seed: seed, pattern: .staggered)
+                let lossCount = try await trial.run()
+                #expect(lossCount == 0, "seed \(seed)")
+            }
+        }
+    }
+
     @Test func aBlockWhoseRowsAreCorruptInDifferentFragmentsIsRead() async throws {
         try await InProcessAPI.run(diskCount: 4) { api in
             var trial = DamageTrial(api: api, seed: 1)
@@ -98,14 +108,22 @@ private struct DamageTrial {
         let byteCount: Int
     }
 
+    enum Pattern {
+        case random
+        /// Each file has a bad sector in a different one of some consecutive pages.
+        case staggered
+    }
+
     private enum Origin: CaseIterable { case firstVersion, laterVersion, draft }
 
     private let api: InProcessAPI
     private let name: String
+    private let pattern: Pattern
     private var random: SeededGenerator
 
-    init(api: InProcessAPI, seed: UInt64) {
+    init(api: InProcessAPI, seed: UInt64, pattern: Pattern = .random) {
         self.api = api
+        self.pattern = pattern
         name = "seed-\(seed)"
         random = SeededGenerator(seed: seed)
     }
@@ -115,7 +133,10 @@ private struct DamageTrial {
         let files = makeFiles()
         let origin = Origin.allCases.randomElement(using: &random)!
         let stored = try await largestShard(of: try await store(files, as: origin))
-        try await damage(stored)
+        switch pattern {
+        case .random: try await damage(stored)
+        case .staggered: try await stagger(stored)
+        }
         let bucket = origin == .draft ? "/drafts/unavailable?name=\(name)&draft=job&" : nil
         let root = try await api.newestVersion(of: name).pin.root
         let listed = try await api.send(
@@ -177,7 +198,7 @@ private struct DamageTrial {
     {
         let redundancy = [
             "erasure=2%2B1", "erasure=3%2B1", "erasure=2%2B2", "replication=1", "replication=2",
-        ]
+        ].filter { pattern == .random || $0 != "replication=1" }
         let options = [
             "name=\(name)", redundancy.randomElement(using: &random)!,
             "compress=\(Bool.random(using: &random))",
@@ -226,6 +247,13 @@ private struct DamageTrial {
             case 1: try await corrupt(file, at: .random(in: 0..<file.byteCount, using: &random))
             default: try await corrupt(file, at: column)
             }
+        }
+    }
+
+    private mutating func stagger(_ files: [StoredFile]) async throws {
+        let start = Int.random(in: 0..<files[0].byteCount - files.count * 4096, using: &random)
+        for (number, file) in files.shuffled(using: &random).enumerated() {
+            try await corrupt(file, at: start + number * 4096)
         }
     }
 
