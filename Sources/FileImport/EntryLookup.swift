@@ -10,12 +10,6 @@ struct EntryLookup: Sendable {
         let status: FileStatus
         /// Held while the listing waits for the walk.
         var permit: DescriptorPermit?
-
-        init(_ name: [UInt8], in parent: Directory, follows: Bool) throws {
-            directory = try parent.openDirectory(name, followingLinks: follows)
-            names = try directory.loadNames()
-            status = try directory.file.loadStatus()
-        }
     }
 
     enum Finding: Sendable {
@@ -33,13 +27,29 @@ struct EntryLookup: Sendable {
 
     private let input: AddInput
     private let clientDirectories: [FileStatus]
-    let latency: CallLatency
+    private let latency: CallLatency
+    /// A share that returns attributes with a listing has fast lookups, but slow listings.
+    private let listingLatency: CallLatency
 
     init(_ input: AddInput) {
         self.input = input
         // A directory that cannot be examined is not written either.
         clientDirectories = input.clientDirectories.compactMap { try? FileSystem.loadStatus($0) }
         latency = CallLatency(isAlwaysSlow: input.alwaysOverlapsCalls)
+        listingLatency = CallLatency(isAlwaysSlow: false)
+    }
+
+    /// The threads for lookups and listings, if either is slow.
+    var pool: WorkerPool? { latency.pool ?? listingLatency.pool }
+
+    /// Reading the names is not timed, because a large local directory would look slow.
+    func list(_ name: [UInt8], in parent: Directory, follows: Bool) throws -> Listing {
+        let directory = try listingLatency.measure {
+            try parent.openDirectory(name, followingLinks: follows)
+        }
+        let names = try directory.loadNames()
+        let status = try listingLatency.measure { try directory.file.loadStatus() }
+        return Listing(directory: directory, names: names, status: status)
     }
 
     /// - Parameters:
@@ -85,7 +95,7 @@ struct EntryLookup: Sendable {
             // The other half of the descriptors is for files.
             guard isEarly, let permit = DescriptorPermit.take(below: FileCalls.descriptorLimit / 2)
             else { return .directory(status, nil) }
-            var listing = try Listing(name, in: directory, follows: follows)
+            var listing = try list(name, in: directory, follows: follows)
             listing.permit = permit
             return .directory(status, listing)
         }

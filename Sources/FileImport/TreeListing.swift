@@ -164,7 +164,7 @@ final class TreeListing {
             let follows = followsLinks(in: parent)
             let listing =
                 try early
-                ?? EntryLookup.Listing(name, in: parent?.directory ?? .current, follows: follows)
+                ?? lookup.list(name, in: parent?.directory ?? .current, follows: follows)
             if follows { try rejectCycle(listing.directory, status) }
             let entered = WalkedDirectory(listing, status: status, path: path.components)
             if parent != nil, isNew(listing.status) { noteChange(of: entered) }

@@ -28,7 +28,7 @@ final class WalkedDirectory {
 
     /// The next name, with its lookup if that has been started; `nil` at the end.
     func next(_ lookup: EntryLookup) -> (name: [UInt8], call: PendingCall<EntryLookup.Finding>?)? {
-        while started.count < FileCalls.width, let pool = lookup.latency.pool,
+        while started.count < FileCalls.width, let pool = lookup.pool,
             let name = unstarted.popFirst()
         {
             let call = PendingCall(on: pool) { [directory, path] in
