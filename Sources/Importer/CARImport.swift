@@ -94,7 +94,7 @@ package struct CARImport {
         guard !roots.isEmpty else { throw .noRoots }
         self.scratch = scratch
         keys = CIDKeys(seed: seed)
-        blocks = SpillTable(scratch: scratch, seed: seed)
+        blocks = SpillTable(scratch: scratch, memoryEntryLimit: 1 << 16, seed: seed)
         do {
             linkLists = LinkListFile(try scratch.makeFile())
         } catch {

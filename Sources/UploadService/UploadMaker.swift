@@ -116,7 +116,8 @@ package struct UploadMaker: Sendable {
         plan.leader = leader
         let session = UploadSession(
             plan, in: peer, reader: bases.reader, base: base, inherited: inherited,
-            isIndexed: isIndexed,
+            // The upload that joins the streams indexes their blocks.
+            isIndexed: isIndexed && leader == nil,
             buffers: buffers, totals: parameters.totals, log: log)
         session.mayReadStoredBlocks = token?.mayListAllPins ?? !owners.hasAccessControl
         session.mayCreatePlainPins = token?.isRestricted != true

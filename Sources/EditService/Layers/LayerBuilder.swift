@@ -17,7 +17,7 @@ import Spill
 /// error except that of `open`, the owner calls `abort`.
 package final class LayerBuilder: BlockSink {
     package enum Indexing {
-        /// Cluster version 1 has no indexes.
+        /// Streams and cluster version 1 have no indexes.
         case none
         case allBlocks
         /// Keeps a second index of only the new blocks, in case the version becomes a stack.
@@ -62,7 +62,7 @@ package final class LayerBuilder: BlockSink {
         // A client must not be able to predict the layout of the table.
         let seed = UInt64.random(in: 0...UInt64.max)
         keys = CIDKeys(seed: seed)
-        seen = SpillTable(scratch: peer.storage.scratch, seed: seed)
+        seen = SpillTable(scratch: peer.storage.scratch, memoryEntryLimit: 1 << 16, seed: seed)
         writer.loadEnvelopes = { shard in
             var envelopes: [CID: EnvelopeSection] = [:]
             try await reader.shards.scan(shard) { blocks in

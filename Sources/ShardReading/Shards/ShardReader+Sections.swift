@@ -18,6 +18,8 @@ package struct ListedSection: Equatable, Sendable {
 extension ShardReader {
     private struct MalformedIndex: Error {}
 
+    private typealias IndexRow = (offset: Int, key: Key32)
+
     private static let headByteCount =
         ShardFormat.firstSectionOffset + Varint.maximumByteCount + CID.maximumByteCount
         + BlockEnvelope.maximumHeaderByteCount
@@ -63,9 +65,15 @@ extension ShardReader {
         guard (shard.storedByteCount..<shard.fileByteCount).contains(end) else {
             throw MalformedIndex()
         }
-        let index = try await read(end..<shard.fileByteCount)
+        // The bytes of the index are freed before the sections are allocated.
+        func readRows() async throws -> [IndexRow] {
+            let index = try await read(end..<shard.fileByteCount)
+            return try await environment.storage.hashers.run {
+                try index.withUnsafeReadableBytes(Self.rows)
+            }
+        }
+        let rows = try await readRows()
         return try await environment.storage.hashers.run {
-            let rows = try index.withUnsafeReadableBytes(Self.rows)
             let first = try head.withUnsafeReadableBytes(Self.firstEnvelope)
             return try Self.sections(rows, before: end, of: shard, first: first)
         }
@@ -87,20 +95,21 @@ extension ShardReader {
         throw MalformedIndex()
     }
 
-    /// The keys at each file offset, ascending by offset.
-    private static func rows(_ bytes: UnsafeRawBufferPointer) throws -> [(key: Int, value: [Key32])]
-    {
+    /// The rows of a digest index, ascending by file offset.
+    private static func rows(_ bytes: UnsafeRawBufferPointer) throws -> [IndexRow] {
         func read(_ offset: UInt64, _ target: UnsafeMutableRawBufferPointer) {
             target.copyBytes(from: bytes[Int(offset)...].prefix(target.count))
         }
-        var keys: [Int: [Key32]] = [:]
+        var rows: [IndexRow] = []
+        rows.reserveCapacity(bytes.count / MemoryLayout<IndexRow>.stride)
         let index = try MultihashIndex(byteCount: UInt64(bytes.count), read: read)
         try index.forEachRow(read: read) { function, digest, offset in
             guard offset < 1 << 48 else { throw MalformedIndex() }
             let cid = CID(version: .v1, codec: .raw, hashFunction: function, digest: digest)
-            keys[Int(offset) + CARv2.Header.byteCount, default: []].append(cid.multihashKey32)
+            rows.append((Int(offset) + CARv2.Header.byteCount, cid.multihashKey32))
         }
-        return keys.sorted { $0.key < $1.key }
+        rows.sort { $0.offset < $1.offset }
+        return rows
     }
 
     /// Only the first envelope of a shard can hold a node, so its header is always read.
@@ -117,28 +126,34 @@ extension ShardReader {
     }
 
     private static func sections(
-        _ rows: [(key: Int, value: [Key32])], before end: Int, of shard: ShardDescription,
-        first: BlockEnvelope?
+        _ rows: [IndexRow], before end: Int, of shard: ShardDescription, first: BlockEnvelope?
     ) throws -> [ListedSection] {
+        // The first row of each section. An envelope has two rows.
+        let starts = rows.indices.filter { $0 == 0 || rows[$0].offset != rows[$0 - 1].offset }
         let leafCount = (shard.blockCount + ListNode.maximumLinks - 1) / ListNode.maximumLinks
-        guard rows.count == shard.blockCount + leafCount + shard.depth - 1,
-            rows[0].key == ShardFormat.firstSectionOffset, rows[rows.count - 1].key < end,
-            (rows[0].value.count == 2) == (first != nil)
+        guard starts.count == shard.blockCount + leafCount + shard.depth - 1,
+            rows[0].offset == ShardFormat.firstSectionOffset, rows[rows.count - 1].offset < end,
+            (starts.dropFirst().first == 2) == (first != nil)
         else { throw MalformedIndex() }
-        return try (0..<shard.blockCount).flatMap { number -> [ListedSection] in
+        var sections: [ListedSection] = []
+        sections.reserveCapacity(rows.count)
+        for number in 0..<shard.blockCount {
             // A full list node follows the first block of the next one.
             let position = number + max(0, number - 1) / ListNode.maximumLinks
-            let (keys, range) = (rows[position].value, rows[position].key..<rows[position + 1].key)
-            guard keys.count <= 2, range.count <= 2 * BlockEnvelope.maximumByteCount else {
+            let own = starts[position]..<starts[position + 1]
+            let range = rows[own.lowerBound].offset..<rows[own.upperBound].offset
+            guard own.count <= 2, range.count <= 2 * BlockEnvelope.maximumByteCount else {
                 throw MalformedIndex()
             }
-            let envelope = keys.count == 2 ? try envelopeByteCount(inSectionOf: range.count) : nil
-            return keys.map {
-                ListedSection(
-                    key: $0, range: range, envelopeByteCount: envelope,
-                    blockByteCount: number == 0 ? first?.blockByteCount : nil)
+            let envelope = own.count == 2 ? try envelopeByteCount(inSectionOf: range.count) : nil
+            for row in rows[own] {
+                sections.append(
+                    ListedSection(
+                        key: row.key, range: range, envelopeByteCount: envelope,
+                        blockByteCount: number == 0 ? first?.blockByteCount : nil))
             }
         }
+        return sections
     }
 
     private static func envelopeByteCount(inSectionOf byteCount: Int) throws -> Int {

@@ -19,7 +19,7 @@ struct ShardIndexBuilder {
     private(set) var byteCount = 2 + 4
 
     init(scratch: any ScratchSpace) {
-        sorter = ExternalSorter(scratch: scratch)
+        sorter = ExternalSorter(scratch: scratch, memoryByteLimit: 2 << 20)
     }
 
     /// - Parameter offset: Start of the block's section, from the start of the CARv1 payload.
