@@ -48,7 +48,7 @@ final class InheritedBlocks {
     /// Covers the sequence of taken blocks. A replay that took others would misread its shards.
     private(set) var checksum: UInt64 = 0
 
-    /// Reads the digest indexes. Memory does not grow with the number of blocks.
+    /// Reads the digest indexes. Memory grows only with the blocks of the largest shard.
     init(_ source: InheritedShards, peer: CommitEnvironment, reader: ShardReader) async throws {
         var source = source
         let memoryEntryLimit = 1 << 16

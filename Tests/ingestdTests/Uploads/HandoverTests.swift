@@ -80,6 +80,20 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true])
+    func onlyAnUploadThatCommitsBuildsADatasetIndex(isStream: Bool) async throws {
+        try await InProcessAPI.run { api in
+            let (maker, parameters) = (api.daemon.api.maker, AddParameters())
+            let id = try #require(UploadID(String(repeating: "1", count: 32)))
+            let leader = try #require(UploadID(String(repeating: "2", count: 32)))
+            let (options, token) = try await maker.admit(parameters, author: nil)
+            let session = maker.makeSession(
+                id, options, parameters, token: token, base: nil, isIndexed: true,
+                isResumable: true, leader: isStream ? leader : nil, log: maker.peer.log)
+            #expect(session.isIndexed == !isStream)
+        }
+    }
+
     @Test(arguments: ["", "&compress=true"])
     func wrongSizesInLinksDoNotCorruptTheIndex(options: String) async throws {
         try await InProcessAPI.run { api in
