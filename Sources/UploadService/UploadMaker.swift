@@ -12,7 +12,7 @@ import ShardReading
 import ShardStorage
 
 /// Turns the parameters of a request into an open upload.
-package struct UploadMaker: Sendable {
+package final class UploadMaker: Sendable {
     private static let baseAttemptLimit = 3
 
     package let peer: CommitEnvironment

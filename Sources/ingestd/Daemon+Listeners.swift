@@ -70,7 +70,7 @@ extension Daemon {
             server: try .ingest(
                 tls: cluster.credentials.serverConfiguration,
                 idleTimeout: configuration.idleTimeout, isPeerPort: true)
-        ) { bound in
+        ) { [self] bound in
             log.notice("listening for peers", metadata: ["address": "\(bound?.description ?? "?")"])
             let address = settings.address(
                 port: bound?.port ?? settings.port, machineName: configuration.machineName)

@@ -20,7 +20,7 @@ import Telemetry
 import Tracing
 
 /// Puts the parts together and runs them until the process is told to stop.
-struct Daemon: Sendable {
+final class Daemon: Sendable {
     /// How long requests under way may go on after the daemon is told to stop.
     private static let shutdownTimeout = Duration.seconds(60)
 
@@ -218,14 +218,14 @@ struct Daemon: Sendable {
             let trimmer = HeapTrimmer(budget: configuration.memory, workers: peer.storage.workers)
             group.addTask { try await trimmer.run() }
             if let tokens = configuration.tokens {
-                group.addTask { try await tokens.file.watch(log) }
+                group.addTask { [log] in try await tokens.file.watch(log) }
             }
             for case let certificate? in [
                 configuration.certificate, configuration.gateway?.certificate,
             ] {
-                group.addTask { try await certificate.watch(log) }
+                group.addTask { [log] in try await certificate.watch(log) }
             }
-            group.addTask { try await keeper.run(log) }
+            group.addTask { [self] in try await keeper.run(log) }
             if let tracer { group.addTask { await tracer.exporter.run() } }
         }
     }
@@ -233,12 +233,14 @@ struct Daemon: Sendable {
     /// What a peer does besides once it is ready.
     @Sendable private func workBesides() async throws {
         try await withThrowingDiscardingTaskGroup { group in
-            group.addTask { try await api.uploads.sweep() }
-            group.addTask { try await peer.workers.run(workers) }
-            group.addTask { try await names.follow(peer.driver) }
-            group.addTask { try await keeper.recordRotation(of: peer.id, in: peer.driver, log) }
+            group.addTask { [self] in try await api.uploads.sweep() }
+            group.addTask { [self] in try await peer.workers.run(workers) }
+            group.addTask { [self] in try await names.follow(peer.driver) }
+            group.addTask { [self] in
+                try await keeper.recordRotation(of: peer.id, in: peer.driver, log)
+            }
             if let etcd = cluster?.managed {
-                group.addTask { try await etcd.steer(by: peer.driver) }
+                group.addTask { [self] in try await etcd.steer(by: peer.driver) }
             }
         }
     }

@@ -4,7 +4,7 @@ import PeerRuntime
 import ShardStorage
 
 /// The parts of a peer that writing and committing shards uses.
-package struct CommitEnvironment: Sendable {
+package final class CommitEnvironment: Sendable {
     package let id: PeerID
     package let driver: any ReplicatedState
     package let storage: LocalStorage
@@ -16,6 +16,24 @@ package struct CommitEnvironment: Sendable {
     let transfers: TransferEnvironment
     let removedDataFactor: Int
     package let log: Logger
+
+    init(
+        id: PeerID, driver: any ReplicatedState, storage: LocalStorage, claims: ReplicaClaims,
+        versions: VersionGate, capacity: CapacityLedger, clock: ClusterClock,
+        recorder: RootRecorder, transfers: TransferEnvironment, removedDataFactor: Int, log: Logger
+    ) {
+        self.id = id
+        self.driver = driver
+        self.storage = storage
+        self.claims = claims
+        self.versions = versions
+        self.capacity = capacity
+        self.clock = clock
+        self.recorder = recorder
+        self.transfers = transfers
+        self.removedDataFactor = removedDataFactor
+        self.log = log
+    }
 
     package var facts: FactRecorder { transfers.reconciler.facts }
 }

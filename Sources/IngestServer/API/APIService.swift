@@ -11,7 +11,7 @@ import Telemetry
 import UploadService
 
 /// Assembles the route table from a peer's parts.
-package struct APIService: Sendable {
+package final class APIService: Sendable {
     package let responder: APIResponder
     /// The same API with the responses that ipfs-cluster-ctl needs.
     package let compatibilityResponder: APIResponder

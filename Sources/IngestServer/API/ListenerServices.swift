@@ -13,7 +13,7 @@ import Telemetry
 import UploadService
 
 /// The API's access rules, limits and read path, for a listener that speaks another protocol.
-package struct ListenerServices: Sendable {
+package final class ListenerServices: Sendable {
     package let maker: UploadMaker
     package let reader: BlockReader
     package let slots: UploadSlots
@@ -28,6 +28,26 @@ package struct ListenerServices: Sendable {
     package let admission: WriteAdmission
     let metrics: DaemonMetrics
     let requestLog: RequestLog
+
+    init(
+        maker: UploadMaker, reader: BlockReader, slots: UploadSlots, slabs: SlabPool,
+        access: AccessControl?, rates: RequestRates?, pages: PageGuard, editor: ClaimEditor,
+        phase: @escaping @Sendable () -> PeerPhase, admission: WriteAdmission,
+        metrics: DaemonMetrics, requestLog: RequestLog
+    ) {
+        self.maker = maker
+        self.reader = reader
+        self.slots = slots
+        self.slabs = slabs
+        self.access = access
+        self.rates = rates
+        self.pages = pages
+        self.editor = editor
+        self.phase = phase
+        self.admission = admission
+        self.metrics = metrics
+        self.requestLog = requestLog
+    }
 
     package var requiresTokens: Bool { access != nil }
 

@@ -10,7 +10,7 @@ import ShardPlanner
 import UploadService
 
 /// Finds buckets, opens them for reading, and authorizes writes to them.
-struct BucketStore: Sendable {
+final class BucketStore: Sendable {
     private static let catchUpTimeout = Duration.seconds(4)
     /// A new bucket gets the default profile of `ingest-cli add`.
     private static let defaultCIDOptions = {
@@ -23,6 +23,10 @@ struct BucketStore: Sendable {
     let digests = FileDigests()
     let md5Lanes = MD5Lanes()
     let openUploads = OpenUploadIndex()
+
+    init(services: ListenerServices) {
+        self.services = services
+    }
 
     var maker: UploadMaker { services.maker }
     var driver: any ReplicatedState { maker.peer.driver }
