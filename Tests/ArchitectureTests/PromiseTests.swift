@@ -3,7 +3,7 @@ import Testing
 
 struct PromiseTests {
     @Test func everyCheckOfAPromiseIsThere() throws {
-        let promises = try Sources.text(of: "CONTRIBUTING.md")
+        let promises = try Sources.text(of: "Tests/EndToEnd/GUARANTEES.md")
         let names = promises.matches(of: /\n- `([a-z]+(?:_[a-z]+){2,})`/).map { String($0.1) }
         #expect(names.count > 30)
         let folder = Sources.repository.appendingPathComponent("Tests/EndToEnd")

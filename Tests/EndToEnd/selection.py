@@ -13,9 +13,9 @@ ALWAYS_CHECKED = ('Durable', 'Once and not late', 'Fault tolerant', 'Corruption 
 
 
 def guarantees():
-    """{heading: names of its checks} of the lists in CONTRIBUTING.md."""
-    text = (REPOSITORY / 'CONTRIBUTING.md').read_text().partition('\n## Checks of the guarantees\n')[2]
-    sections = [section.partition('\n') for section in text.partition('\n## ')[0].split('\n### ')[1:]]
+    """{heading: names of its checks} of the lists in GUARANTEES.md."""
+    text = pathlib.Path(__file__).with_name('GUARANTEES.md').read_text()
+    sections = [section.partition('\n') for section in text.split('\n## ')[1:]]
     return {heading: set(re.findall(r'(?m)^- `(\w+)`', body)) for heading, _, body in sections}
 
 
