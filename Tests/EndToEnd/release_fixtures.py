@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Saves data directories written by release 0.6.0 or later, and checks that another build finds everything in them.
+"""Saves data directories written by release 0.7.0 or later, and checks that another build finds everything in them.
 
     Tests/EndToEnd/release_fixtures.py DIRECTORY_OF_RELEASED_PROGRAMS VERSION
 
@@ -28,6 +28,7 @@ from cluster_version import expect_newest_version
 from daemon import eventually, expect
 from forms import Entry, Form, add, random_bytes
 from release_features import LIFETIME
+from releases import streamed_adds
 from s3_clients import listening
 from workers import is_idle
 
@@ -116,6 +117,7 @@ def populate_completely(bench, daemons):
     manifest['uploads']['version'] = {'path': upload.path, 'offset': upload.head()[0], 'token': 'uploader'}
     manifest['servers'] = release_servers.populate(bench, daemons[0])
     manifest['job'] = release_peers.add_job_draft(daemons)
+    manifest['streams'] = streamed_adds.populate(bench, daemons[0])
     add_datasets(bench, daemons, manifest)
     paths = [*LISTINGS, '/datasets', *release_datasets.LISTINGS, *release_servers.LISTINGS]
     manifest['listings'] = {path: daemons[0].api.get_lines(path) for path in paths}
@@ -163,6 +165,8 @@ def expect_usable(bench, daemons, manifest):
     daemon = daemons[0]
     if saved := manifest.get('servers'):
         release_servers.expect_complete(bench, daemon, saved)
+    if saved := manifest.get('streams'):
+        streamed_adds.expect_resumed(bench, daemon, saved)
     if 'job' in manifest:
         release_peers.commit_job_draft(bench, daemon)
     if saved := manifest.get('datasets'):

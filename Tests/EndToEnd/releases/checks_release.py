@@ -30,7 +30,7 @@ from trees import read_tree
 
 HOLD_BACK = 'INGESTD_CLUSTER_MAX_VERSION'
 # The highest cluster version of each release.
-RELEASES = {'0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4, '0.5.0': 5, '0.6.0': 6}
+RELEASES = {'0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4, '0.5.0': 5, '0.6.0': 6, '0.7.0': 7}
 # Those whose fixtures store shards in the data directory.
 RELEASES_WITHOUT_DISKS = [release for release, version in RELEASES.items() if version < 4]
 RELEASES_WITH_DISKS = [release for release in RELEASES if release not in RELEASES_WITHOUT_DISKS]
@@ -249,6 +249,11 @@ def a_released_cluster_with_tls_keeps_its_amended_attributes(bench):
 @mark('ci')
 def a_released_cluster_continues_its_rotation_and_its_waiting_upload(bench):
     open_cluster_with_disks(bench, '0.6.0')
+
+
+@mark('ci')
+def a_released_cluster_continues_its_streamed_add(bench):
+    open_cluster_with_disks(bench, '0.7.0')
 
 
 def expect_upload_waits(cluster, manifest):
@@ -508,6 +513,6 @@ CHECKS = [
     a_released_server_opens_and_loads_its_backup_and_export,
     a_released_cluster_that_has_imported_gives_its_state_to_a_peer,
     a_released_cluster_with_tls_keeps_its_amended_attributes,
-    a_released_cluster_continues_its_rotation_and_its_waiting_upload,
+    a_released_cluster_continues_its_rotation_and_its_waiting_upload, a_released_cluster_continues_its_streamed_add,
     a_held_back_standalone_peer_can_be_downgraded, a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer,
     the_released_client_adds_lists_gets_prunes_and_mirrors, a_mirror_follows_a_rollback_from_and_to_the_release]
