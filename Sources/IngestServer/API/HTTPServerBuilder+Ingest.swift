@@ -12,7 +12,7 @@ extension HTTPServerBuilder {
         let timeout = TimeAmount.seconds(idleTimeout.components.seconds)
         let handlers: @Sendable () -> [any RemovableChannelHandler] = {
             var handlers: [any RemovableChannelHandler] = [
-                FormerVersions(), ReceiveTuningHandler(), SilentClientHandler(patience: timeout),
+                ReceiveTuningHandler(), SilentClientHandler(patience: timeout),
                 StalledReaderHandler(patience: timeout), PipelinedRequestsHandler(),
                 MalformedRequestHandler(), InterimHandler(), UnreadBodyHandler(),
             ]
@@ -30,11 +30,7 @@ extension HTTPServerBuilder {
                 ClosingChannel(
                     http: HTTP1Channel(
                         responder: responder,
-                        configuration: .init(
-                            additionalChannelHandlers: handlers(),
-                            httpDecoderConfiguration: .init(
-                                maxHeaderFieldSize: 64 << 10, maxHeaderListSize: 128 << 10,
-                                maxHeaderFieldCount: 256))))
+                        configuration: .init(additionalChannelHandlers: handlers())))
             }
         }
         guard let tls else { return http }

@@ -1,6 +1,7 @@
 import HummingbirdCore
 import Logging
 import NIOCore
+import NIOHTTP1
 import Synchronization
 
 /// HTTP/1 that closes connections which nobody came to serve.
@@ -28,11 +29,27 @@ struct ClosingChannel: ServerChildChannel {
     }
 
     func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<Connection> {
-        http.setup(channel: channel, logger: logger).map(Connection.init)
+        http.setup(channel: channel, logger: logger).map(Connection.init).flatMap { connection in
+            Self.replaceDecoder(of: channel).map { connection }
+        }
     }
 
     func handle(value: Connection, logger: Logger) async {
         value.isServed.store(true, ordering: .relaxed)
         await http.handle(value: value.accepted, logger: logger)
+    }
+
+    /// Hummingbird has no option for this. Nothing is read until the setup is complete.
+    private static func replaceDecoder(of channel: any Channel) -> EventLoopFuture<Void> {
+        channel.eventLoop.makeCompletedFuture {
+            let pipeline = channel.pipeline.syncOperations
+            return pipeline.removeHandler(
+                try pipeline.handler(type: ByteToMessageHandler<HTTPRequestDecoder>.self))
+        }.flatMap { $0 }.flatMapThrowing {
+            let pipeline = channel.pipeline.syncOperations
+            try pipeline.addHandlers(
+                RequestDecoder.makeHandlers() + [FormerVersionHandler()],
+                position: .after(pipeline.handler(type: HTTPResponseEncoder.self)))
+        }
     }
 }

@@ -1,13 +1,12 @@
 import Glibc
 import NIOCore
 import NIOHTTP1
-import NIOHTTPTypesHTTP1
 import NIOSSL
 
 /// Gets along with HTTP/1.0, which load balancers speak when they look whether a service lives: no `Host`, no chunks,
 /// and a connection that ends with the answer.
 ///
-/// The version is known only before the codec that makes `HTTPRequestPart`s, so this handler goes there by itself.
+/// The version is known only before the codec that makes `HTTPRequestPart`s, so this handler goes there.
 final class FormerVersionHandler: ChannelDuplexHandler, RemovableChannelHandler {
     typealias InboundIn = HTTPServerRequestPart
     typealias InboundOut = HTTPServerRequestPart
@@ -74,17 +73,5 @@ final class FormerVersionHandler: ChannelDuplexHandler, RemovableChannelHandler 
         let operations = context.pipeline.syncOperations
         let last = (try? operations.context(handlerType: NIOSSLServerHandler.self)) ?? context
         last.close(promise: promise)
-    }
-}
-
-/// Puts a `FormerVersionHandler` where it belongs, and then has nothing to do.
-final class FormerVersions: ChannelInboundHandler, RemovableChannelHandler {
-    typealias InboundIn = NIOAny
-
-    func handlerAdded(context: ChannelHandlerContext) {
-        let pipeline = context.pipeline.syncOperations
-        // Without the codec, as in tests of other handlers, there are no versions.
-        guard let codec = try? pipeline.handler(type: HTTP1ToHTTPServerCodec.self) else { return }
-        try? pipeline.addHandler(FormerVersionHandler(), position: .before(codec))
     }
 }

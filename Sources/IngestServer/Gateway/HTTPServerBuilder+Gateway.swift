@@ -16,7 +16,7 @@ extension HTTPServerBuilder {
         tls.applicationProtocols = ["h2", "http/1.1"]
         let timeout = TimeAmount(idleTimeout)
         let http1 = HTTP1Channel.Configuration(additionalChannelHandlers: [
-            FormerVersions(), SilentClientHandler(patience: timeout),
+            SilentClientHandler(patience: timeout),
             StalledReaderHandler(patience: timeout), PipelinedRequestsHandler(),
             MalformedRequestHandler(), UnreadBodyHandler(),
         ])
