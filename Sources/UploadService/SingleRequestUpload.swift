@@ -11,9 +11,9 @@ import ShardPlanner
 /// An upload without a journal, which ends with its request. One task at a time uses it.
 package final class SingleRequestUpload {
     package struct Request {
-        var parameters: AddParameters
-        /// `nil` for a tar without a form around it.
-        let boundary: MultipartBoundary?
+        package fileprivate(set) var parameters: AddParameters
+        /// `nil` for a file or a tar without a form around it.
+        package let boundary: MultipartBoundary?
         let log: Logger
         /// The ID of the requesting token.
         package var author: String?
@@ -23,6 +23,7 @@ package final class SingleRequestUpload {
         package var followsKubo = false
         /// See `UploadReader`.
         package var isFromBrowser = false
+        package var plusIsSpace = true
         /// The state must remember the result under the ID of the upload.
         package var needsRecord = false
         package var progress: ProgressReport?
@@ -34,6 +35,8 @@ package final class SingleRequestUpload {
             self.boundary = boundary
             self.log = log
         }
+
+        var isSmall: Bool { expectedByteCount ?? .max <= Payload.memoryByteLimit }
     }
 
     private let maker: UploadMaker
@@ -43,44 +46,20 @@ package final class SingleRequestUpload {
     private var session: UploadSession?
 
     package init(_ id: UploadID, _ request: Request, maker: UploadMaker) async throws {
+        var request = request
+        // A small body is stored again faster than it is compared.
+        if request.isSmall, request.parameters.format == .unixfs {
+            request.parameters.reusesNewestVersion = false
+        }
         self.maker = maker
         self.request = request
-        guard request.parameters.format != .tar, let boundary = request.boundary else {
-            let opened = try await Self.open(id, request, maker) { session in
-                TarContent(
-                    request.parameters, form: request.boundary.map { UploadReader(boundary: $0) },
-                    byteCount: request.expectedByteCount, isResumable: false,
-                    pipeline: try maker.makePipeline(request.parameters, session))
-            }
-            content = opened.source
-            session = opened.session
-            return
-        }
-        let form = UploadReader(
-            boundary: boundary, followsKubo: request.followsKubo,
-            isFromBrowser: request.isFromBrowser)
-        let splitsRoots =
-            try request.followsKubo && request.parameters.target == nil
-            && !request.parameters.importOptions().wrap
-        func makeTree(_ session: UploadSession) throws -> FileTreeContent {
-            let tree = FileTreeContent(
-                boundary: boundary,
-                pipeline: try maker.makePipeline(request.parameters, session),
-                progress: request.progress)
-            tree.reader = form
-            tree.splitsRoots = splitsRoots
-            return tree
-        }
         if let small = try await Self.openSmallEdit(id, request, maker) {
-            content = try makeTree(small)
+            content = try Self.makeContent(request, small, maker)
             session = small
             return
         }
-        let opened = try await Self.open(id, request, maker) { session -> any UploadContent in
-            guard request.parameters.format == .car else { return try makeTree(session) }
-            let archive = ArchiveImport(
-                sink: session, storage: maker.peer.storage, slabs: maker.slabs)
-            return ArchiveContent(form: form, archive: archive)
+        let opened = try await Self.open(id, request, maker) {
+            try Self.makeContent(request, $0, maker)
         }
         content = opened.source
         session = opened.session
@@ -133,17 +112,47 @@ package final class SingleRequestUpload {
         await open.abort(reason: reason)
     }
 
-    /// - Returns: `nil` unless the request is a short form with a target.
+    private static func makeContent(
+        _ request: Request, _ session: UploadSession, _ maker: UploadMaker
+    ) throws -> any UploadContent {
+        let parameters = request.parameters
+        guard parameters.format != .tar else {
+            return TarContent(
+                parameters, form: request.boundary.map { UploadReader(boundary: $0) },
+                byteCount: request.expectedByteCount, isResumable: false,
+                pipeline: try maker.makePipeline(parameters, session))
+        }
+        guard let boundary = request.boundary else {
+            return try RawFileContent(name: "", pipeline: maker.makePipeline(parameters, session))
+        }
+        var form = UploadReader(
+            boundary: boundary, followsKubo: request.followsKubo,
+            isFromBrowser: request.isFromBrowser)
+        form.plusIsSpace = request.plusIsSpace
+        guard parameters.format != .car else {
+            let archive = ArchiveImport(
+                sink: session, storage: maker.peer.storage, slabs: maker.slabs)
+            return ArchiveContent(form: form, archive: archive)
+        }
+        let tree = FileTreeContent(
+            boundary: boundary, pipeline: try maker.makePipeline(parameters, session),
+            progress: request.progress)
+        tree.reader = form
+        tree.splitsRoots =
+            try request.followsKubo && parameters.target == nil && !parameters.importOptions().wrap
+        return tree
+    }
+
+    /// - Returns: `nil` unless the request is a short form or file with a target.
     private static func openSmallEdit(_ id: UploadID, _ request: Request, _ maker: UploadMaker)
         async throws -> UploadSession?
     {
         let parameters = request.parameters
         guard parameters.target != nil, !request.needsRecord, parameters.format == .unixfs,
-            parameters.base == nil,
-            let byteCount = request.expectedByteCount, byteCount <= Payload.memoryByteLimit
+            parameters.base == nil, request.isSmall
         else { return nil }
         var (options, token) = try await maker.admit(parameters, author: request.author)
-        options.expectedByteCount = byteCount
+        options.expectedByteCount = request.expectedByteCount
         let session = maker.makeSession(
             id, options, parameters, token: token, base: nil, isIndexed: true, isResumable: false,
             buffers: true, log: request.log)

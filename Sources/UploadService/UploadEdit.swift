@@ -59,6 +59,9 @@ struct UploadEdit {
         var result = UploadResult(entry: root ?? entry, reuse: reuse, archive: archive)
         result.unpacked = content.unpackedTotals
         result.edit = outcome.document
+        result.fileCount = archive == nil ? fileCount : nil
+        result.contentByteCount = content.contentByteCount
+        result.storedByteCount = payload.memoryByteCount
         result.dataset = outcome.document.version.map {
             AddedVersion(
                 name: outcome.document.dataset, version: $0, created: outcome.document.changed)

@@ -67,7 +67,7 @@ extension UploadMaker {
         async throws -> EditDestination
     {
         let destination = try await destination(for: parameters, by: token)
-        try await editor.checkTarget(target.path, in: destination)
+        try await editor.checkTarget(target.path, isFile: target.isFile, in: destination)
         return destination
     }
 }

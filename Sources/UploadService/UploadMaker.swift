@@ -53,19 +53,23 @@ package final class UploadMaker: Sendable {
         joining leader: UploadID? = nil, log: Logger, open: (UploadSession) async throws -> Upload
     ) async throws -> Upload {
         var (options, token) = try await admit(parameters, author: author)
-        // With a base only new blocks need capacity, and their amount is not known yet.
-        options.expectedByteCount = parameters.base == nil ? expectedByteCount : nil
+        var expectedByteCount = expectedByteCount
         var inherited: InheritedBlocks?
         if let predecessor {
             inherited = try await inheritedBlocks(of: predecessor, owner: options.owner)
             options.sources = [predecessor]
             // A partial CAR has only new blocks. Any other body may repeat the stored ones.
-            if parameters.totals.fileCount == nil { options.expectedByteCount = nil }
+            if parameters.totals.fileCount == nil { expectedByteCount = nil }
         }
         var attempt = 1
         while true {
-            let base = try await base(parameters, for: token)
+            let base = try await base(parameters, of: options.name, for: token)
             options.base = base?.layout
+            // With a base only new blocks need capacity, and their amount is not known yet.
+            options.expectedByteCount = base == nil ? expectedByteCount : nil
+            if parameters.reusesNewestVersion, let expectedByteCount {
+                try await checkRoomBesideBase(for: expectedByteCount, options)
+            }
             let isIndexed = try await peer.driver.read { $0.clusterVersion >= 2 }
             let session = makeSession(
                 id, options, parameters, token: token, base: base, inherited: inherited,
@@ -139,12 +143,35 @@ package final class UploadMaker: Sendable {
             workers: peer.storage.hashers, slabs: slabs, isRecorded: isRecorded)
     }
 
-    private func base(_ parameters: AddParameters, for token: TokenRecord?) async throws
-        -> UploadBase?
+    private func base(_ parameters: AddParameters, of dataset: String, for token: TokenRecord?)
+        async throws -> UploadBase?
     {
-        guard let reference = parameters.base else { return nil }
+        guard parameters.base != nil || parameters.reusesNewestVersion else { return nil }
+        let reference = parameters.base ?? dataset
         guard !owners.hasAccessControl || token != nil else { throw BaseError.forbidden(reference) }
-        return try await bases.open(
-            .reference(reference, owner: parameters.baseOwner), token: token)
+        let name: BaseName =
+            parameters.base == nil
+            ? .ownDataset(dataset) : .reference(reference, owner: parameters.baseOwner)
+        do {
+            return try await bases.open(name, token: token)
+        } catch let error as BaseError where reference == dataset && parameters.baseOwner == nil {
+            switch error {
+            // The upload makes the first version, whichever other owners use the name.
+            case .notFound, .severalOwners: return nil
+            default: throw error
+            }
+        }
+    }
+
+    /// Refuses a body that would not fit even if it repeated the whole base.
+    private func checkRoomBesideBase(for byteCount: Int, _ options: UploadOptions) async throws {
+        guard let base = options.base, !options.compresses else { return }
+        try await refusing {
+            try await peer.driver.read(.applied) { state in
+                guard let reusable = state.liveByteCount(ofLayout: base), byteCount > reusable
+                else { return }
+                try state.checkRoomForUpload(byteCount - reusable, options)
+            }
+        }
     }
 }

@@ -19,6 +19,10 @@ package struct UploadResult: Sendable {
     /// `nil` for an edit, which has its own.
     package internal(set) var warning: String?
     package internal(set) var compression: CompressedSizes?
+    /// What the body of an edit has brought. The files of a CAR are not counted.
+    package internal(set) var fileCount: Int?
+    package internal(set) var contentByteCount: UInt64 = 0
+    package internal(set) var storedByteCount = 0
 }
 
 /// What later requests learn about a committed resumable upload.

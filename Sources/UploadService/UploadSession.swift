@@ -368,6 +368,7 @@ final class UploadSession: BlockSink {
             },
             omittingBlocksOf: provenByteCount == nil ? [] : baseLayers())
         result.compression = compressedSizes
+        result.storedByteCount = storedByteCount
         await layer.completeAbsorbed()
         log.notice(
             "upload complete",

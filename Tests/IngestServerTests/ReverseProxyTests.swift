@@ -36,6 +36,10 @@ struct ReverseProxyTests {
         let sized = headers(["Content-Length": "9"])
         #expect(AddResponse.mayStartEarly([:], AddParameters(), .kubo))
         #expect(AddResponse.mayStartEarly(sized, progress, .cluster))
+        let streaming = [QueryItem(name: "stream-channels", value: "true")]
+        #expect(!AddResponse.mayStartEarly([:], AddParameters(), .cluster))
+        #expect(AddResponse.mayStartEarly([:], AddParameters(), .cluster, query: streaming))
+        #expect(!AddResponse.mayStartEarly(sized, AddParameters(), .cluster, query: streaming))
         #expect(!AddResponse.mayStartEarly(sized, progress, .kubo))
         #expect(!AddResponse.mayStartEarly(sized, AddParameters(), .cluster))
         #expect(!AddResponse.mayStartEarly(headers(["X-Forwarded-For": "a"]), progress, .cluster))

@@ -7,10 +7,16 @@ import Pinset
 /// What clients learn before an edit or a commit. The state must be current.
 extension DatasetEditor {
     /// Fails if an upload to this path would, whatever it contains.
-    package func checkTarget(_ path: DatasetPath, in destination: EditDestination) async throws {
+    package func checkTarget(
+        _ path: DatasetPath, isFile: Bool = false, in destination: EditDestination
+    ) async throws {
         let address = DraftAddress(destination.options, draft: destination.draft)
-        try await drafts.reader.read(address, linearizable: false) {
-            try await $0.view.checkDirectories(of: path)
+        try await drafts.reader.read(address, linearizable: false) { snapshot in
+            try await snapshot.view.checkDirectories(of: path)
+            guard isFile, snapshot.root != nil || snapshot.draft != nil,
+                try await snapshot.view.toleratingLoss.entry(at: EditPath(path))?.kind == .directory
+            else { return }
+            throw EditError.typeConflict(try EditPath(path), existing: .directory, needed: .file)
         }
     }
 

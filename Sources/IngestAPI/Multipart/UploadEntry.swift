@@ -23,25 +23,31 @@ package struct UploadEntry: Equatable, Sendable {
     /// - Parameter followsKubo: Takes any field as a file, and also unescapes a `filename*`.
     /// - Throws: `plainField` for a field that is neither named "file" nor has a file name,
     ///   `path`, `mode`, `mtime`, `mtimeNanoseconds` or `fieldQuery` for one that cannot be read.
-    package init(_ header: PartHeader, followsKubo: Bool = false) throws(UploadEntryError) {
+    package init(_ header: PartHeader, followsKubo: Bool = false, plusIsSpace: Bool = true)
+        throws(UploadEntryError)
+    {
         let query = header.fieldName.firstIndex(of: UInt8(ascii: "?"))
         let fieldName = header.fieldName[..<(query ?? header.fieldName.endIndex)]
         guard followsKubo || header.filename != nil || fieldName.elementsEqual("file".utf8) else {
             throw .plainField(name: fieldName.shown)
         }
         kind = header.kind
-        path = try Self.path(of: header, isDecoded: header.isFilenameDecoded && !followsKubo)
+        path = try Self.path(
+            of: header, isDecoded: header.isFilenameDecoded && !followsKubo,
+            plusIsSpace: plusIsSpace)
         metadata =
             try query.map { query throws(UploadEntryError) in
                 try Self.metadata(inQuery: header.fieldName[(query + 1)...], kind: header.kind)
             } ?? .none
     }
 
-    private static func path(of header: PartHeader, isDecoded: Bool) throws(UploadEntryError)
+    private static func path(of header: PartHeader, isDecoded: Bool, plusIsSpace: Bool)
+        throws(UploadEntryError)
         -> ImportPath
     {
         let written = header.filename ?? []
-        let raw = isDecoded ? written : PercentCoding.decode(written, plusIsSpace: true) ?? written
+        let raw =
+            isDecoded ? written : PercentCoding.decode(written, plusIsSpace: plusIsSpace) ?? written
         do {
             return try ImportPath.cleaning(raw)
         } catch {

@@ -39,6 +39,8 @@ package struct UploadReader {
     private var rest: State
     private let followsKubo: Bool
     private let isFromBrowser: Bool
+    /// Kubo's client encodes a space in a file name as a plus. Other HTTP clients do not.
+    package var plusIsSpace = true
     /// A part with an empty file name that has had no content yet.
     private var unchosen: UploadEntry?
     /// The content that follows the `beginFile` of such a part.
@@ -185,7 +187,7 @@ package struct UploadReader {
 
     private func entry(_ header: PartHeader) throws(UploadError) -> UploadEntry {
         do {
-            return try UploadEntry(header, followsKubo: followsKubo)
+            return try UploadEntry(header, followsKubo: followsKubo, plusIsSpace: plusIsSpace)
         } catch {
             throw .entry(part: parser.state.partCount, error)
         }

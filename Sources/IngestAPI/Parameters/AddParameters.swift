@@ -33,6 +33,8 @@ package struct AddParameters: Equatable, Sendable {
     package var base: String?
     /// Selects among several owners of the name in `base`.
     package var baseOwner: String?
+    /// Takes the newest version of the dataset as the base, if there is one. No query expresses it.
+    package var reusesNewestVersion = false
     /// Set if the upload edits the dataset `pin.name`.
     package var target: UploadTarget?
     package var totals = Totals()

@@ -9,6 +9,8 @@ package struct UploadTarget: Equatable, Sendable {
     package var hasProfile = false
     /// `EditTargetDocument.id`. The upload edits that dataset, even if its name has changed.
     package var datasetID: Int?
+    /// The body is the file at `path`, without a form. No query expresses it.
+    package var isFile = false
 
     static let names = ["target", "draft", "dataset-id"]
 
@@ -77,7 +79,7 @@ extension AddParameters {
     /// - Throws: `CIDOptionsDiffer`, or `ParameterError`.
     package func adoptingCIDOptions(_ recorded: String?) throws -> AddParameters {
         var own = overrides.general.queryItems
-        if target?.hasProfile != false {
+        if target?.hasProfile != false || recorded == nil {
             own.append(QueryItem(name: "profile", value: profile.rawValue))
         }
         if let stated = pin.version.cidOptions { own = try QueryString.parse(stated) }

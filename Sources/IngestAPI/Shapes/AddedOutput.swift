@@ -63,7 +63,7 @@ package struct AddedOutput: Equatable, Sendable, Codable {
         reuse: Reuse? = nil, otherRoots: [CID] = [], dataset: AddedVersion? = nil,
         edit: EditDocument? = nil, disks: [PeerID] = [], warning: String? = nil,
         compression: CompressedSizes? = nil,
-        unpacked: UnpackedTotals? = nil,
+        unpacked: UnpackedTotals? = nil, isRoot: Bool = false,
         to output: inout [UInt8]
     ) {
         JSONText.appendRaw("{\"name\":", to: &output)
@@ -75,6 +75,7 @@ package struct AddedOutput: Equatable, Sendable, Codable {
             JSONText.appendRaw(",\"size\":", to: &output)
             JSONText.appendNumber(size, to: &output)
         }
+        if isRoot { JSONText.appendRaw(",\"root\":true", to: &output) }
         if !allocations.isEmpty { append(allocations, as: "allocations", to: &output) }
         if !disks.isEmpty { append(disks, as: "disks", to: &output) }
         if let warning {
@@ -115,7 +116,7 @@ package struct AddedOutput: Equatable, Sendable, Codable {
         ofCompleted root: CID, dataset: AddedVersion?, edit: EditDocument? = nil,
         isNamed: Bool = false
     ) -> [UInt8] {
-        let name = isNamed ? "\"name\":\"\(root)\"," : ""
+        let name = isNamed ? "\"name\":\"\(root)\",\"root\":true," : ""
         var output = Array("{\(name)\"cid\":\"\(root)\"".utf8)
         dataset?.appendField(to: &output)
         edit?.appendField(to: &output)

@@ -3,11 +3,7 @@ import UploadService
 
 /// One `POST /add` on its way: reads the body, feeds the import, and collects the answer's lines.
 ///
-/// The answer begins before the body has ended when there is much of it, so the work is done in two
-/// stretches by whoever drives it: first until there is enough to begin an answer, then to the end.
-///
-/// `@unchecked Sendable`: the first stretch runs in the request's handler, the second in the writer
-/// of its answer, which Hummingbird calls after the handler has returned.
+/// `@unchecked Sendable`: one task at a time drives it.
 final class AddRequest: @unchecked Sendable {
     private let body: UploadBody
     private let upload: SingleRequestUpload

@@ -10,33 +10,80 @@ import UploadService
 /// Reading the request never waits for writing the response, because many clients send the entire
 /// body before they read anything.
 struct AddResponse: Sendable {
+    /// Keeps a client's read timeout from expiring during a slow body or a long commit.
+    private static let progressInterval = Duration.seconds(15)
+
     let upload: AddRequest
     let context: APIContext
     let driver: any ReplicatedState
+    let repeatsProgress: Bool
 
     /// Whether the response may start while the request body is still arriving.
     ///
-    /// nginx stops sending a body once the response starts, and does not always identify itself.
-    /// By default it buffers requests and adds a Content-Length, so that header defers the response
-    /// too. A request for progress overrides this, except on Kubo's route: Kubo requests progress
-    /// by default, and sends no Content-Length itself.
+    /// Many clients stop sending once the response starts, so the request must ask for it, except
+    /// on Kubo's route. nginx stops too, and does not always identify itself. By default it buffers
+    /// requests and adds a Content-Length, so that header defers the response. A request for
+    /// progress overrides this, except on Kubo's route: Kubo requests progress by default, and
+    /// sends no Content-Length itself.
     static func mayStartEarly(
-        _ headers: HTTPFields, _ parameters: AddParameters, _ dialect: AnswerDialect
+        _ headers: HTTPFields, _ parameters: AddParameters, _ dialect: AnswerDialect,
+        query: [QueryItem] = []
     ) -> Bool {
         guard parameters.streamsOutput, !ReverseProxy.isDetected(in: headers) else { return false }
-        return headers[.contentLength] == nil || parameters.reportsProgress && dialect == .cluster
+        if parameters.reportsProgress, dialect == .cluster { return true }
+        let isRequested = query.contains { $0.name == "stream-channels" && $0.value != "" }
+        return headers[.contentLength] == nil && (isRequested || dialect == .kubo)
     }
 
     /// - Throws: An error that occurs before the response starts. A later error becomes the last
     ///   line and a trailer. Both abort the upload.
     func make(mayStartEarly: Bool) async throws -> Response {
-        var isComplete = try await advance()
-        while !isComplete, !mayStartEarly { isComplete = try await advance() }
-        if isComplete, upload.lines.spool.isEmpty {
-            return Response(status: .ok, body: ResponseBody(byteBuffer: upload.lines.tail))
+        guard mayStartEarly else {
+            while try await !advance() {}
+            return completeResponse()
         }
-        let body = ResponseBody { [isComplete] writer in
-            let problem = isComplete ? nil : try await completeUpload(writingTo: &writer)
+        let (wakeUps, signal) = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+        // Unstructured, because it continues after the handler has returned. The response's writer
+        // awaits it. If that never runs, the connection has closed, which ends the upload.
+        let receiving = Task { try await receive(signalling: signal) }
+        guard await wakeUps.first(where: { true }) != nil else {
+            try await outcome(of: receiving).get()
+            return completeResponse()
+        }
+        return streamedResponse { writer in
+            do {
+                try await drainSpool(to: &writer)
+                for await _ in wakeUps { try await drainSpool(to: &writer) }
+            } catch {
+                // Closing ends the request body. Cancelling would also interrupt the upload's cleanup.
+                context.channel.close(promise: nil)
+                _ = await outcome(of: receiving)
+                throw error
+            }
+            guard case .failure(let error) = await outcome(of: receiving) else { return nil }
+            return await Problem(error).namingDisks(in: driver)
+        }
+    }
+
+    private func outcome(of task: Task<Void, any Error>) async -> Result<Void, any Error> {
+        await withTaskCancellationHandler {
+            await task.result
+        } onCancel: {
+            task.cancel()
+        }
+    }
+
+    private func completeResponse() -> Response {
+        guard upload.lines.spool.isEmpty else { return streamedResponse { _ in nil } }
+        return Response(status: .ok, body: ResponseBody(byteBuffer: upload.lines.tail))
+    }
+
+    /// - Parameter awaitUpload: Returns the upload's error, if any.
+    private func streamedResponse(
+        _ awaitUpload: @escaping @Sendable (inout any ResponseBodyWriter) async throws -> Problem?
+    ) -> Response {
+        let body = ResponseBody { writer in
+            let problem = try await awaitUpload(&writer)
             if let problem { upload.lines.closeWith(problem) }
             try await drainSpool(to: &writer)
             try await writer.write(upload.lines.tail)
@@ -59,34 +106,25 @@ struct AddResponse: Sendable {
         }
     }
 
-    /// Runs the rest of the upload while sending its output. Returns the upload's error, if any.
-    private func completeUpload(
-        writingTo writer: inout any ResponseBodyWriter
-    ) async throws -> Problem? {
-        let (wakeUps, signal) = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
-        async let problem = completeUpload(signalling: signal)
-        do {
-            for await _ in wakeUps { try await drainSpool(to: &writer) }
-        } catch {
-            // Closing ends the request body. Cancelling would also interrupt the upload's cleanup.
-            context.channel.close(promise: nil)
-            _ = await problem
-            throw error
-        }
-        return await problem
-    }
-
-    private func completeUpload(
-        signalling signal: AsyncStream<Void>.Continuation
-    ) async -> Problem? {
+    /// Runs the upload to its end, and signals each new output.
+    private func receive(signalling signal: AsyncStream<Void>.Continuation) async throws {
         defer { signal.finish() }
+        // Its error needs no handling: the upload's own lines meet the same spool.
+        async let _: Void = repeatProgress(signalling: signal)
         do {
-            repeat { signal.yield() } while try await !advance()
-            return nil
+            while try await !advance() { signal.yield() }
         } catch {
             // The client may have to finish sending before it reads the error.
             context.discardBody()
-            return await Problem(error).namingDisks(in: driver)
+            throw error
+        }
+    }
+
+    private func repeatProgress(signalling signal: AsyncStream<Void>.Continuation) async throws {
+        while repeatsProgress {
+            try await Task.sleep(for: Self.progressInterval)
+            try upload.lines.repeatProgress()
+            signal.yield()
         }
     }
 

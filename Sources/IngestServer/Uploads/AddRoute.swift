@@ -20,44 +20,27 @@ extension HTTPField.Name {
     static let trailer = HTTPField.Name("Trailer")!
 }
 
-/// `POST /add` and `POST /api/v0/add`: one upload, from its first byte to its root.
+/// `/add`, with or without a path, and `POST /api/v0/add`: one upload, from its first byte to its root.
 struct AddRoute: Sendable {
     let maker: UploadMaker
     let slots: UploadSlots
     let metrics: DaemonMetrics
 
     func respond(to call: APICall, dialect: AnswerDialect) async throws -> Response {
-        let (request, context, items) = (call.request, call.context, try call.query())
-        let parameters =
-            try dialect == .kubo
-            ? AddParameters(parsingKubo: items, now: .now)
-            : AddParameters(parsing: items, now: .now)
+        let parameters = try Self.parameters(of: call, dialect)
         var form = try form(of: call, parameters, followsKubo: dialect == .kubo)
         var keyed: UploadID?
         // Kubo's route can commit several roots.
-        if dialect == .cluster, let key = try IdempotencyKey(request)?.addKey(for: call) {
+        if dialect == .cluster, let key = try IdempotencyKey(call.request)?.addKey(for: call) {
             let id = try await maker.editor.nextUpload(for: .applyOnce(key))
             if let earlier = try await earlierResponse(of: id, parameters, call) { return earlier }
             (keyed, form.needsRecord) = (id, true)
         }
         let (id, slot) = try await admit(call, as: keyed)
-        let spool = ResponseSpool(scratch: maker.peer.storage.scratch)
-        let lines = AnswerLines(
-            dialect: dialect, streams: parameters.streamsOutput,
-            reportsCIDv1: parameters.reportsCIDv1, cidBase: parameters.cidBase,
-            requestID: request.headers[.requestID], spool: spool)
-        form.report = lines.add
-        if parameters.reportsProgress, parameters.streamsOutput {
-            form.progress = ProgressReport(lines.addProgress)
-        }
-        let body = try body(of: request, slot) { spool.raiseLimit(forRequestBytes: $0) }
-        let opened = try await SingleRequestUpload(id, form, maker: maker)
-        context.acceptBody()
-        let upload = AddRequest(body: body, upload: opened, lines: lines, slot: slot)
-        var response = try await AddResponse(
-            upload: upload, context: context, driver: maker.peer.driver
-        ).make(
-            mayStartEarly: AddResponse.mayStartEarly(request.headers, parameters, dialect))
+        var response =
+            try await call.hasAddPath
+            ? respondWithSummary(to: call, form, id, slot)
+            : respondWithLines(to: call, form, id, slot, dialect)
         response.headers[.uploadID] = id.description
         response.headers[.contentType] = "application/json"
         return response
@@ -68,19 +51,7 @@ struct AddRoute: Sendable {
         let parameters = try DAGImportParameters(parsing: call.query(), now: .now)
         let form = try form(of: call, parameters.add, followsKubo: true)
         let (id, slot) = try await admit(call)
-        defer { withExtendedLifetime(slot) {} }
-        let body = try body(of: call.request, slot) { _ in }
-        let upload = try await SingleRequestUpload(id, form, maker: maker)
-        call.context.acceptBody()
-        let result: UploadResult
-        do {
-            while let piece = try await body.next() { try await upload.take(piece) }
-            result = try await upload.finish()
-        } catch {
-            let error = upload.abortError ?? error
-            await upload.abort(reason: Problem(error).message)
-            throw error
-        }
+        let result = try await store(call, form, id, slot).result
         var lines = ([result.entry] + result.siblings).map {
             #"{"Root":{"Cid":{"/":"\#($0.cid)"},"PinErrorMsg":""}}"#
         }
@@ -94,6 +65,84 @@ struct AddRoute: Sendable {
         )
     }
 
+    private static func parameters(of call: APICall, _ dialect: AnswerDialect) throws
+        -> AddParameters
+    {
+        let items = try call.query()
+        if dialect == .kubo { return try AddParameters(parsingKubo: items, now: .now) }
+        guard call.hasAddPath else { return try AddParameters(parsing: items, now: .now) }
+        // `RequestTarget` drops empty segments.
+        let path = (call.request.head.path ?? "").utf8.prefix { $0 != UInt8(ascii: "?") }
+        return try AddParameters(
+            path: path, isPut: call.request.method == .put, query: items, now: .now)
+    }
+
+    private func respondWithSummary(
+        to call: APICall, _ form: SingleRequestUpload.Request, _ id: UploadID, _ slot: UploadSlot
+    ) async throws -> Response {
+        let (result, byteCount) = try await store(call, form, id, slot)
+        guard let edit = result.edit else { preconditionFailure("a path is a target") }
+        var summary = try await maker.peer.driver.read(.applied) {
+            try AddSummary(edit, owner: call.token?.owner, in: $0)
+        }
+        summary.count(result, receivedByteCount: byteCount)
+        return try .json(summary)
+    }
+
+    private func respondWithLines(
+        to call: APICall, _ form: SingleRequestUpload.Request, _ id: UploadID, _ slot: UploadSlot,
+        _ dialect: AnswerDialect
+    ) async throws -> Response {
+        let (request, parameters) = (call.request, form.parameters)
+        let spool = ResponseSpool(scratch: maker.peer.storage.scratch)
+        let lines = AnswerLines(
+            dialect: dialect, streams: parameters.streamsOutput,
+            reportsCIDv1: parameters.reportsCIDv1, cidBase: parameters.cidBase,
+            requestID: request.headers[.requestID], spool: spool)
+        var form = form
+        form.report = lines.add
+        if parameters.reportsProgress, parameters.streamsOutput {
+            form.progress = ProgressReport(lines.addProgress)
+        }
+        let mayStartEarly = try AddResponse.mayStartEarly(
+            request.headers, parameters, dialect, query: call.query())
+        let body = try body(of: request, slot) { spool.raiseLimit(forRequestBytes: $0) }
+        let opened = try await SingleRequestUpload(id, form, maker: maker)
+        call.context.acceptBody()
+        return try await AddResponse(
+            upload: AddRequest(body: body, upload: opened, lines: lines, slot: slot),
+            context: call.context, driver: maker.peer.driver,
+            repeatsProgress: parameters.reportsProgress && dialect == .cluster
+        ).make(mayStartEarly: mayStartEarly)
+    }
+
+    /// Receives the whole body and commits it, or leaves nothing.
+    private func store(
+        _ call: APICall, _ form: SingleRequestUpload.Request, _ id: UploadID, _ slot: UploadSlot
+    ) async throws -> (result: UploadResult, receivedByteCount: Int) {
+        defer { withExtendedLifetime(slot) {} }
+        var byteCount = 0
+        let body = try body(of: call.request, slot) { byteCount += $0 }
+        let upload = try await SingleRequestUpload(id, form, maker: maker)
+        call.context.acceptBody()
+        do {
+            while let piece = try await body.next() { try await upload.take(piece) }
+            // A broken connection also ends the body, and only a form marks its own end.
+            if form.boundary == nil, await !call.context.bodyWasWhole() {
+                throw Problem(
+                    .badRequest,
+                    "the connection closed after \(byteCount) bytes, so nothing was stored; "
+                        + "send the request again")
+            }
+            let result = try await upload.finish()
+            return (result, byteCount)
+        } catch {
+            let error = upload.abortError ?? error
+            await upload.abort(reason: Problem(error).message)
+            throw error
+        }
+    }
+
     /// The last line of an add that has been committed, without the sizes.
     private func earlierResponse(of id: UploadID, _ parameters: AddParameters, _ call: APICall)
         async throws -> Response?
@@ -105,6 +154,9 @@ struct AddRoute: Sendable {
             guard token?.admits(name: upload.options.name) != false else {
                 throw Problem(
                     .forbidden, "this Idempotency-Key belongs to an add that the token may not see")
+            }
+            if call.hasAddPath, let edit = state.editDocument(of: id) {
+                return try JSONBody.encode(AddSummary(edit, owner: token?.owner, in: state)) + [10]
             }
             return AddedOutput.line(
                 ofCompleted: root, dataset: state.addedVersion(of: id),
@@ -133,11 +185,10 @@ struct AddRoute: Sendable {
         let request = call.request
         var log = maker.log
         log[metadataKey: "request"] = request.headers[.requestID].map { "\($0)" }
-        let type = request.headers[.contentType]
-        let isBare = parameters.format == .tar && type?.lowercased().hasPrefix("multipart/") != true
-        let boundary = isBare ? nil : try MultipartBoundary(contentType: type)
+        let boundary = try Self.boundary(of: call, parameters)
         var form = SingleRequestUpload.Request(parameters, boundary: boundary, log: log)
         form.followsKubo = followsKubo
+        form.plusIsSpace = !call.hasAddPath
         // Kubo's JavaScript client sends unnamed content from browsers too.
         form.isFromBrowser = !followsKubo && request.headers[.origin] != nil
         form.author = call.token?.id
@@ -145,6 +196,35 @@ struct AddRoute: Sendable {
             form.expectedByteCount = request.headers[.contentLength].flatMap { Int($0) }
         }
         return form
+    }
+
+    /// `nil` if the body is a file or an archive without a form.
+    private static func boundary(of call: APICall, _ parameters: AddParameters) throws
+        -> MultipartBoundary?
+    {
+        let headers = call.request.headers
+        let type = headers[.contentType]?.lowercased() ?? ""
+        if call.request.method == .put {
+            guard headers[.contentRange] == nil else {
+                throw Problem(
+                    .badRequest,
+                    "a PUT stores a whole file, so omit Content-Range; /uploads can resume")
+            }
+            guard type.hasPrefix("multipart/form-data") else { return nil }
+            throw Problem(
+                .mediaTypeUnsupported, "the body of a PUT is the file itself; send a form with POST"
+            )
+        }
+        if !type.hasPrefix("multipart/") {
+            if parameters.format == .tar { return nil }
+            guard !call.hasAddPath else {
+                throw Problem(
+                    .mediaTypeUnsupported,
+                    "a POST takes a multipart form (curl -F); send a single file with PUT (curl -T)"
+                )
+            }
+        }
+        return try MultipartBoundary(contentType: headers[.contentType])
     }
 
     private func body(
@@ -169,4 +249,9 @@ struct AddRoute: Sendable {
             )
         }
     }
+}
+
+extension APICall {
+    /// Whether the request is to `/add/NAME/PATH`.
+    fileprivate var hasAddPath: Bool { !argument.isEmpty }
 }

@@ -2,6 +2,7 @@ import Importer
 import IngestAPI
 import Multiformats
 import NIOCore
+import Synchronization
 import UploadService
 
 /// Collects the lines of the answer of an add: one per finished entry, the root last.
@@ -20,6 +21,9 @@ final class AnswerLines {
     /// The newest line; the last of all is the root's.
     private var held: (entry: ImportedEntry, allocations: [PeerID])?
     private var isFirst = true
+    private var progress = (path: [UInt8](), byteCount: 0)
+    /// The newest progress in the spool. Locked, because another task repeats it.
+    private let spooledProgress = Mutex((path: [UInt8](), byteCount: 0))
     /// Whether there is output worth sending since the last `flush`: progress, or a full batch.
     private(set) var isReady = false
 
@@ -54,15 +58,28 @@ final class AnswerLines {
 
     /// Moves the lines collected so far to the spool.
     func flush() throws {
-        try spool.append(bytes)
+        try spooledProgress.withLock {
+            try spool.append(bytes)
+            $0 = progress
+        }
         bytes.removeAll(keepingCapacity: true)
         isReady = false
+    }
+
+    /// Spools the newest progress line again. Any task may call it.
+    func repeatProgress() throws {
+        try spooledProgress.withLock {
+            var line: [UInt8] = []
+            AddedOutput.appendProgressLine(name: $0.path, bytes: UInt64($0.byteCount), to: &line)
+            try spool.append(line)
+        }
     }
 
     /// - Parameter byteCount: Bytes of the file so far.
     func addProgress(of path: [UInt8], byteCount: Int) {
         separate()
         isReady = true
+        progress = (path, byteCount)
         switch dialect {
         case .cluster:
             AddedOutput.appendProgressLine(name: path, bytes: UInt64(byteCount), to: &bytes)
@@ -117,7 +134,7 @@ final class AnswerLines {
                 otherRoots: result?.siblings.map(\.cid) ?? [], dataset: result?.dataset,
                 edit: result?.edit, disks: result?.disks ?? [], warning: result?.warning,
                 compression: result?.compression,
-                unpacked: result?.unpacked, to: &bytes
+                unpacked: result?.unpacked, isRoot: result != nil, to: &bytes
             )
         case .kubo:
             // Kubo names a file without a name by its CID, and the directory around all not at all.

@@ -33,9 +33,12 @@ struct IdempotencyKey {
         return try UploadID(hashing: "owner \(owner) upload \(text)")
     }
 
-    /// The same key with another query means another add.
+    /// The same key with another path or query means another add.
     func addKey(for call: APICall) -> EditKey {
-        EditKey("\(call.token?.owner ?? "") add \(call.target.query) \(text)")
+        let place = call.target.path.dropFirst().map {
+            "/\($0.map(String.init).joined(separator: "."))"
+        }.joined()
+        return EditKey("\(call.token?.owner ?? "") add\(place) \(call.target.query) \(text)")
     }
 
     /// The same key with other parameters means another edit.

@@ -29,7 +29,15 @@ struct UploadRoutes: Sendable {
 
     private var singleRequestRoutes: [Route] {
         let add = AddRoute(maker: maker, slots: slots, metrics: metrics)
-        return [
+        let toPath = [HTTPRequest.Method.post, .put].map { method in
+            Route(
+                method, "/add/{name}/{path*}", scopes: [.ingest], freshness: .local,
+                traits: [.audited, .beginsUpload, .filtersByToken]
+            ) {
+                try await add.respond(to: $0, dialect: .cluster)
+            }
+        }
+        return toPath + [
             Route(
                 .post, "/add", scopes: [.ingest], freshness: .local,
                 traits: [.audited, .beginsUpload, .filtersByToken]

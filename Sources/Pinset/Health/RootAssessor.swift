@@ -74,6 +74,15 @@ package struct RootAssessor: Sendable {
         }
     }
 
+    package mutating func toleratedFailures(of draft: Draft, in state: PinsetState)
+        -> FailureTolerance?
+    {
+        state.tolerance(
+            of: draft.writes.flatMap {
+                sum(ofLayout: $0.id, Terms($0.policy), in: state).protections
+            })
+    }
+
     /// Counts each shard once, with its worst condition among the roots that have been assessed.
     package func census(ofDistinct cids: some Sequence<CID>, in state: PinsetState) -> ShardCensus {
         cids.reduce(into: ShardCensus()) { census, cid in

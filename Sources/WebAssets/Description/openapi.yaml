@@ -28,8 +28,9 @@ paths:
       operationId: add
       summary: Add files and directories, or a CAR file, from a multipart form.
       description: >-
-        The response starts when the upload completes. Without a reverse proxy it may start earlier if the request is
-        chunked or sets `progress`; a later error is then reported in the last line. A multipart/mixed part without a
+        The response starts when the upload completes. Without a reverse proxy it may start earlier if the request sets
+        `progress=true`, or is chunked and sets `stream-channels=true`; a later error is then reported in the last line.
+        Only the root's line has `"root": true`. A multipart/mixed part without a
         file name is expanded into the files it contains. An owner's request with the same Idempotency-Key header and query
         is applied at most once, and a repetition returns only the last line, without sizes.
       security: [{token: [ingest]}]
@@ -52,7 +53,7 @@ paths:
         - {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - &erasure {name: erasure, in: query, description: 'Data and parity fragments per shard, instead of replicas. The plus need not be escaped', schema: {type: string, examples: ['4+2']}}
         - &erasureMin {name: erasure-min, in: query, description: 'Fragments that a commit requires, from k+1 to k+m (the default)', schema: {type: integer}}
-        - {name: base, in: query, description: 'CID, NAME, NAME@7 or NAME@TAG of a root whose blocks are reused. Requires the read scope or ownership', schema: {type: string}}
+        - {name: base, in: query, description: 'CID, NAME, NAME@7 or NAME@TAG of a root whose blocks are reused. Requires the read scope or ownership. It may equal name before that dataset exists', schema: {type: string}}
         - {name: base-owner, in: query, description: 'Owner of the base name', schema: {type: string}}
         - {name: content-size, in: query, description: 'With format=car: bytes of file content, for listings', schema: {type: integer, minimum: 0}}
         - {name: file-count, in: query, description: 'With format=car: number of files, for listings', schema: {type: integer, minimum: 0}}
@@ -94,6 +95,44 @@ paths:
           description: The service could not complete the request. The body gives the reason.
           headers: *traced
           content: *problem
+  /add/{name}:
+    parameters:
+      - {name: name, in: path, required: true, description: 'The dataset, with a slash in its name as %2F. The path in the dataset follows it', schema: {type: string}}
+    post:
+      tags: [add]
+      operationId: addForm
+      summary: Store the files of a form in the directory at /add/NAME/PATH.
+      description: >-
+        Adds and replaces files, removes none, and creates the dataset if necessary. A new dataset gets the profile
+        unixfs-v1-2025, and an existing one keeps its CID options. Blocks of the newest version are not stored again,
+        unless the body declares at most 1 MiB. The response starts when the upload has ended. Idempotency-Key and the
+        storage and CID parameters are those of POST /add.
+      security: [{token: [ingest]}]
+      parameters: &toPath
+        - {name: format, in: query, description: 'tar unpacks a plain or compressed archive into the directory', schema: {enum: [unixfs, tar], default: unixfs}}
+        - {name: no-base, in: query, description: 'Store all blocks, even those that the newest version has', schema: {type: boolean, default: false}}
+        - *draft
+        - *message
+        - *ifVersion
+        - *erasure
+        - *compress
+      requestBody: *form
+      responses: &summarized
+        "200":
+          description: The upload is stored.
+          content: {application/json: {schema: {$ref: '#/components/schemas/AddSummary'}}}
+        4XX: *failure
+        5XX: *unable
+    put:
+      tags: [add]
+      operationId: addFile
+      summary: Store the body as the file at /add/NAME/PATH.
+      description: The path ends in a file name, or in a slash with format=tar. Everything else is as with POST.
+      security: [{token: [ingest]}]
+      parameters: *toPath
+      requestBody:
+        content: {application/octet-stream: {schema: {type: string, format: binary}}}
+      responses: *summarized
   /api/v0/add:
     post:
       tags: [add]
@@ -2250,6 +2289,21 @@ components:
               size: {type: integer}
               attributes_only: {type: boolean, description: Present if only its S3 attributes have changed.}
         next: {type: string}
+    AddSummary:
+      type: object
+      description: The response to a repeated request with an Idempotency-Key has no counts.
+      required: [dataset, changed]
+      properties:
+        dataset: {type: string}
+        draft: {type: string}
+        version: {type: integer, description: Absent for a write to a draft.}
+        root: {type: string, description: The CID of that version.}
+        changed: {type: boolean, description: False if the dataset already had this content.}
+        files: {type: integer, description: The files in the request.}
+        received_bytes: {type: integer, description: The length of the body.}
+        stored_bytes: {type: integer, description: 'The new blocks, before compression and redundancy.'}
+        tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
+        warning: {type: string}
     AddedVersion:
       type: object
       required: [name, version, created]

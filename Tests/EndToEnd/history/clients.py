@@ -33,15 +33,15 @@ class Workload:
 
     def try_each_call(self):
         """A call that cannot succeed even without a fault would only add unknown outcomes."""
-        calls = (self.s3_put, self.s3_put_if, self.s3_delete, self.http_put, self.cli_put, self.cli_commit,
-                 self.cli_put_to_job, self.cli_discard, self.cli_add, self.cli_remove)
+        calls = (self.s3_put, self.s3_put_if, self.s3_delete, self.http_post, self.http_put, self.cli_put,
+                 self.cli_commit, self.cli_put_to_job, self.cli_discard, self.cli_add, self.cli_remove)
         for call in calls:
             call(self._site.routes[0], self._bench.random)
             expect(self.history[-1].outcome == OK, 'this call fails without a fault:\n%s', self.history[-1])
 
     def start(self):
         s3 = [self.s3_put] * 4 + [self.s3_get] * 4 + [self.s3_delete, self.s3_put_if, self.s3_put_if]
-        put = [self.cli_put] * 3 + [self.http_put, self.cli_add, self.cli_put_to_job]
+        put = [self.cli_put] * 3 + [self.http_post, self.http_put, self.cli_add, self.cli_put_to_job]
         manage = [self.cli_commit, self.cli_discard, self.cli_remove, self.cli_add, self.cli_put_to_job]
         self._start([s3] * 4 + [[self.s3_get], put, put, manage])
 
@@ -142,15 +142,25 @@ class Workload:
                 operation.etag = response.headers.get('etag', '')
         return operation
 
+    def http_post(self, route, generator):
+        def send(api, key, content):
+            name, _, path = key.partition('/')
+            return add(api, parts({path: content}), name=name, target='/', draft='s3').root
+        self._http_write(route, generator, 'POST /add', send)
+
     def http_put(self, route, generator):
+        def send(api, key, content):
+            return api.request('PUT', f'/add/{key}?draft=s3', body=content).status == 200
+        self._http_write(route, generator, 'PUT /add', send)
+
+    def _http_write(self, route, generator, detail, send):
         with self._operation(generator.choice(OBJECT_KEYS), 'write', stores=True) as operation:
-            name, _, path = operation.key.partition('/')
             headers = [('X-History', operation.tag), ('Idempotency-Key', operation.tag)]
             api = API('127.0.0.1', route[0][0], headers, timeout=TIMEOUT_SECONDS)
-            operation.detail = 'POST /add'
+            operation.detail = detail
             for _ in range(ATTEMPTS):
                 with contextlib.suppress(WireError):
-                    if add(api, parts({path: operation.tag.encode()}), name=name, target='/', draft='s3').root:
+                    if send(api, operation.key, operation.tag.encode()):
                         operation.outcome = OK
                 if operation.outcome == OK or self._stop.is_set():
                     break

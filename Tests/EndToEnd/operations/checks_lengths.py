@@ -47,8 +47,10 @@ def api_requests():
             for name in sorted(names) if method in ('get', 'post') and '{' not in path else ():
                 yield method.upper(), f'{plain}?{name}={MARK}' + '&name=data' * ('name' in names - {name}), None
     for header in HEADERS:
-        for method, target in ('GET', '/ipfs/data/a'), ('POST', '/add'), ('POST', '/uploads'):
+        for method, target in ('GET', '/ipfs/data/a'), ('POST', '/add'), ('PUT', '/add/data/b'), ('POST', '/uploads'):
             yield method, target, header
+    for name in 'no-base', 'draft', 'message', 'profile':
+        yield 'PUT', f'/add/data/b?{name}={MARK}', None
 
 
 def s3_requests():
@@ -116,6 +118,7 @@ def long_names_parameters_and_headers_cost_little(bench):
         requests += [(gateway, *request) for request in gateway_requests(root)]
         requests = bench.sample(requests, reduced=20)
         requests += [(s3, 'GET', target + MARK, None) for target in ('/', '/data?marker=', '/data?prefix=')]
+        requests += [(daemon.api, 'PUT', target, None) for target in (f'/add/{MARK}/b', f'/add/data/{MARK}')]
         expect_cheap(bench, daemon, requests)
 
 
