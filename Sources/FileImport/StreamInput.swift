@@ -2,12 +2,14 @@ import Glibc
 import PosixIO
 import Synchronization
 
-/// Input that can be read only once: standard input, an inherited descriptor or a named pipe.
+/// Input that can be read only once: standard input, an inherited descriptor, a named pipe or the
+/// output of a command.
 package final class StreamInput: Sendable {
     private static let areAllCancelled = Atomic(false)
     private static let closedAtStart = Mutex<Set<Int32>>([])
 
     private let path: RawPath
+    private let producer: Producer?
     private let isCancelled = Atomic(false)
     private let hasBytes = Atomic(false)
     private let refusesEmpty: Bool
@@ -16,13 +18,24 @@ package final class StreamInput: Sendable {
     package init(_ path: RawPath, refusesEmpty: Bool = false) {
         self.path = path
         self.refusesEmpty = refusesEmpty
+        producer = nil
+    }
+
+    /// Reading starts the command, and fails at the end unless that exits with 0.
+    package init(command: [RawPath], refusesEmpty: Bool) {
+        path = command[0]
+        self.refusesEmpty = refusesEmpty
+        producer = Producer(command)
     }
 
     /// Whether no byte has been read.
     package var isEmpty: Bool { !hasBytes.load(ordering: .relaxed) }
 
     /// For messages.
-    package var name: String { Self.isStandardInput(path) ? "standard input" : path.description }
+    package var name: String {
+        if producer != nil { return "the output of \(path)" }
+        return Self.isStandardInput(path) ? "standard input" : path.description
+    }
 
     /// Records the descriptor numbers that were not inherited. Call it before opening anything:
     /// `/dev/fd/N` must not read one of this process's own, and not all of those have FD_CLOEXEC.
@@ -50,7 +63,9 @@ package final class StreamInput: Sendable {
     /// Opens the input without waiting for a pipe's writer.
     package func openFile() throws -> FileDescriptor {
         let file: FileDescriptor
-        if let number = Self.descriptor(named: path) {
+        if let producer {
+            file = try producer.start(closing: Self.closedAtStart.withLock(\.self))
+        } else if let number = Self.descriptor(named: path) {
             // A descriptor with FD_CLOEXEC belongs to this process and was not inherited.
             guard fcntl(number, F_GETFD) == 0, !Self.closedAtStart.withLock({ $0.contains(number) })
             else { throw IOError("read", name, .system(EBADF)) }
@@ -69,6 +84,9 @@ package final class StreamInput: Sendable {
     /// Releases a thread that waits for bytes that may never arrive.
     package func cancel() { isCancelled.store(true, ordering: .relaxed) }
 
+    /// Stops the command, if its output was not read to the end.
+    package func terminateCommand() { producer?.terminate() }
+
     package static func cancelAll() { areAllCancelled.store(true, ordering: .relaxed) }
 
     /// Reads until `buffer` is full or the input ends.
@@ -82,7 +100,10 @@ package final class StreamInput: Sendable {
             try waitForBytes(from: file)
             let count = try file.readSome(
                 into: UnsafeMutableRawBufferPointer(rebasing: buffer[done...]))
-            if count == 0 { break }
+            guard count > 0 else {
+                try awaitProducer()
+                break
+            }
             done += count
             hasBytes.store(true, ordering: .relaxed)
         }
@@ -93,13 +114,30 @@ package final class StreamInput: Sendable {
         return done
     }
 
+    private func awaitProducer() throws {
+        guard let producer else { return }
+        var end: ChildProcess.End?
+        while end == nil {
+            end = try producer.end()
+            // Ctrl-C reaches both processes, and the command may react first, even with status 0.
+            usleep(20_000)
+            try checkCancellation()
+        }
+        guard let end, end != .exited(0) else { return }
+        throw SourceError("\(producer.name) failed (\(end)), so nothing was stored")
+    }
+
+    private func checkCancellation() throws {
+        if isCancelled.load(ordering: .relaxed) { throw CancellationError() }
+        if Self.areAllCancelled.load(ordering: .relaxed) { throw CancellationError() }
+    }
+
     /// Errors are left to the read that follows.
     private func waitForBytes(from file: FileDescriptor) throws {
         var one = pollfd(fd: file.number, events: Int16(POLLIN), revents: 0)
         var readyCount: Int32 = 0
         while readyCount == 0 || readyCount < 0 && errno == EINTR {
-            if isCancelled.load(ordering: .relaxed) { throw CancellationError() }
-            if Self.areAllCancelled.load(ordering: .relaxed) { throw CancellationError() }
+            try checkCancellation()
             readyCount = poll(&one, 1, 100)
         }
     }

@@ -10,6 +10,11 @@ package final class ChildProcess: Sendable {
         case exited(Int32)
         case killed(signal: Int32)
 
+        package init(waitStatus status: Int32) {
+            let signal = status & 0x7F
+            self = signal == 0 ? .exited(status >> 8 & 0xFF) : .killed(signal: signal)
+        }
+
         package var description: String {
             switch self {
             case .exited(127): "could not be executed"
@@ -47,9 +52,7 @@ package final class ChildProcess: Sendable {
             started.resolve(.success(number))
             var status: Int32 = 0
             while waitpid(number, &status, 0) < 0, errno == EINTR {}
-            let signal = status & 0x7F
-            ended.resolve(
-                .success(signal == 0 ? .exited(status >> 8 & 0xFF) : .killed(signal: signal)))
+            ended.resolve(.success(End(waitStatus: status)))
         }
         withExtendedLifetime(thread) {}
         state = Mutex(.running(try await started.value()))

@@ -43,6 +43,7 @@ struct AddCommand: AsyncParsableCommand {
               ingest-cli add --name photos --rmin 2 --rmax 2 ./photos
               ingest-cli add --name photos --message 'Add 2026' --if-version 1 ./photos
               tar -c logs | ingest-cli add -Q --expire-in 30d -
+              ingest-cli add --name db --stdin-from-command -- pg_dump db
               ingest-cli add --format car dataset.car
               ingest-cli add --format tar --name logs logs.tar.gz
             """)
@@ -104,6 +105,7 @@ struct AddCommand: AsyncParsableCommand {
         let parameters = try addParameters()
         let rules = try sourceFlags.loadRules()
         let inputs = try makeInputs(ignoring: rules)
+        defer { inputs.first?.stream?.terminateCommand() }
         // A single upload checks its own files while it measures them.
         if dryRun || inputs.count > 1 && !onlyHash {
             try SourceScan.check(inputs, report: Console.notify)

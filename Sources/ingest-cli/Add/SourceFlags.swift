@@ -33,6 +33,12 @@ struct SourceFlags: ParsableArguments {
     @Option(help: "File name for data read from standard input or a pipe.")
     var stdinName: RawArgument?
 
+    @Flag(
+        help: ArgumentHelp(
+            "Run the command that follows -- and upload its output. Nothing is stored unless it "
+                + "exits with 0."))
+    var stdinFromCommand = false
+
     @Flag(help: "Fail and store nothing if standard input or a pipe is empty. Default: warn.")
     var failIfEmpty = false
 
@@ -84,6 +90,7 @@ struct SourceFlags: ParsableArguments {
     }
 
     func validate(_ paths: [RawArgument], _ service: ServiceOptions) throws {
+        let paths = stdinFromCommand ? [] : paths
         let standardInputReaders =
             (paths + [ignoreRulesPath, service.tokenFile, service.caFile].compactMap { $0 })
             .filter(StreamInput.isStandardInput)
@@ -130,6 +137,11 @@ struct SourceFlags: ParsableArguments {
             for warning in try input.rules.add(file: rules) { Console.shared.warn(warning) }
         }
         for pattern in ignore { input.rules.add(line: pattern.bytes) }
+        if stdinFromCommand {
+            input.source = .stream(
+                StreamInput(command: paths, refusesEmpty: failIfEmpty), name: stdinName?.bytes)
+            return [input]
+        }
         let groups =
             format == .car
             ? ArchivePart.groups(paths) : areJoined ? [paths] : paths.map { [$0] }

@@ -7,7 +7,10 @@ import ShardPlanner
 struct PutCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "put", abstract: "Upload files and directories to a path of a dataset.",
-        usage: "ingest-cli put [<options>] <source> ... <name/path>",
+        usage: """
+            ingest-cli put [<options>] <source> ... <name/path>
+            ingest-cli put [<options>] --stdin-from-command <name/path> -- <command> ...
+            """,
         discussion: """
             The source becomes the entry at that path in a new version: a file replaces a file, \
             directories merge, and missing parents and the dataset are created. Sources keep their \
@@ -25,6 +28,7 @@ struct PutCommand: AsyncParsableCommand {
               ingest-cli put -m 'Add 2026' ./new photos/2026
               ingest-cli put --draft import part-3.parquet events/2026/
               tar -c logs | ingest-cli put - backups/logs.tar
+              ingest-cli put --stdin-from-command backups/db.sql -- pg_dump db
               ingest-cli put --format zip scans.zip photos/scans
             """)
 
@@ -55,16 +59,20 @@ struct PutCommand: AsyncParsableCommand {
     @OptionGroup(title: "Storage options") var storageFlags: StorageFlags
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
-    private var sources: [RawArgument] { paths.dropLast() }
+    private var sources: [RawArgument] {
+        Array(sourceFlags.stdinFromCommand ? paths.dropFirst() : paths.dropLast())
+    }
 
     func validate() throws {
         guard paths.count >= 2 else {
             throw ValidationError(
-                "specify a source and a destination, e.g. put cover.jpg photos/2025/")
+                sourceFlags.stdinFromCommand
+                    ? "specify a destination and a command, e.g. backups/db.sql -- pg_dump db"
+                    : "specify a source and a destination, e.g. put cover.jpg photos/2025/")
         }
         try edit.validate(draft: draft)
         try sourceFlags.validate(sources, service)
-        if sourceFlags.archive != nil, sources.count > 1 {
+        if sourceFlags.archive != nil, sources.count > 1, !sourceFlags.stdinFromCommand {
             throw ValidationError(
                 "put one archive at a time; use --draft to commit several together")
         }
@@ -74,7 +82,8 @@ struct PutCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        guard let destination = paths.last.flatMap({ String(validating: $0.bytes, as: UTF8.self) })
+        let argument = sourceFlags.stdinFromCommand ? paths.first : paths.last
+        guard let destination = argument.flatMap({ String(validating: $0.bytes, as: UTF8.self) })
         else {
             throw CommandOutcome(
                 .local,
@@ -86,6 +95,7 @@ struct PutCommand: AsyncParsableCommand {
             throw CommandOutcome(
                 .local, "the CAR files have different roots; put one root at a time")
         }
+        defer { inputs[0].stream?.terminateCommand() }
         inputs[0].readsLargeFilesSerially = transferFlags.streams == 1
         try await service.withDatasetClient { client in
             let put = try await DatasetPut(
