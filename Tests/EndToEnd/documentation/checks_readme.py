@@ -69,7 +69,7 @@ def the_upload_and_download_examples_run(bench):
         shell = Shell(bench, daemon)
         shell.write_sample_files()
         for page, section in (
-                ('guides/uploading', 'ingest-cli'), ('guides/uploading', 'curl'), ('guides/reading', None),
+                ('guides/uploading', 'ingest-cli'), ('ipfs/compatibility', 'POST /add'), ('guides/reading', None),
                 ('guides/sharing', 'Receipts'), ('operations/monitoring', 'Find a shard'),
                 ('guides/pins', 'Find a pin'), ('guides/pins', 'Remove and restore')):
             shell.run(''.join(examples(f'docs/{page}.md', section)))
@@ -78,15 +78,13 @@ def the_upload_and_download_examples_run(bench):
 
 
 @mark('ci')
-def the_python_examples_upload_their_input(bench):
+def the_tus_example_uploads_its_input(bench):
     python = install('tuspy==1.1.0')  # Depends on requests.
     with bench.daemon() as daemon:
         shell = Shell(bench, daemon)
         shell.write_sample_files()
-        programs = examples('docs/guides/uploading.md', languages=['python'])
-        for program, source in zip(programs, ('dataset', 'big.tar', 'big.tar'), strict=True):
-            root = shell.run(program, interpreter=[python]).strip()
-            shell.run(f'ingest-cli get {root} -o copy; diff -r {source} copy; rm -r copy')
+        program, = examples('docs/guides/streaming.md', 'tus', ['python'])
+        shell.run(f'ingest-cli cat {shell.run(program, interpreter=[python]).strip()} | cmp - big.tar')
 
 
 @mark('full')
@@ -124,5 +122,5 @@ def the_tutorial_leads_from_one_machine_to_a_cluster(bench):
 
 CHECKS = [
     the_first_command_of_the_readme_reads_back_what_it_added, the_readme_tour_prints_the_output_it_shows,
-    the_local_cluster_can_have_disks, the_upload_and_download_examples_run, the_python_examples_upload_their_input,
+    the_local_cluster_can_have_disks, the_upload_and_download_examples_run, the_tus_example_uploads_its_input,
     the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer, the_tutorial_leads_from_one_machine_to_a_cluster]

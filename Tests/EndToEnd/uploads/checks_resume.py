@@ -706,7 +706,7 @@ def a_client_of_tus_goes_on_after_the_daemon_was_killed(bench):
 def curl_alone_goes_on_by_the_commands_of_the_readme(bench):
     content, path = random_bytes('curl', 5 * MIB), bench.directory / 'big.tar'
     path.write_bytes(content)
-    readme = pathlib.Path(__file__).parents[3].joinpath('docs/guides/uploading.md').read_text()
+    readme = pathlib.Path(__file__).parents[3].joinpath('docs/guides/streaming.md').read_text()
     opening, asking, sending = re.search(r'```sh\n(U=.*)\n(O=.*)\n(tail .*)\n```', readme).groups()
     with bench.daemon() as daemon:
         def shell(*commands):

@@ -91,7 +91,7 @@ def an_error_after_the_answer_began_is_its_last_line_and_a_trailer(bench):
     entries = small_files(2000) + [Entry('many/large', [random_bytes('large', 1 << 20)] * 48)]
     conflict = entries + [Entry(entries[7].path, b'another content')]
     with bench.daemon() as daemon:
-        failed = add(daemon.api, conflict, is_chunked=True, name='fails')
+        failed = add(daemon.api, conflict, is_chunked=True, name='fails', stream_channels='true')
         expect(failed.answer.status == 200, 'the answer had not begun when the error came: %s', failed.answer)
         expect(failed.answer.cut is None, 'the answer is cut: %s', failed.answer.cut)
         expect(len(failed.lines) > 100, 'only %d lines before the error', len(failed.lines))
@@ -257,7 +257,8 @@ def long_paths_cost_no_memory(bench):
         Entry('deep/%d/%s' % (number, '/'.join('%031d' % (1000 * number + level) for level in range(999))))
         for number in range(20)])
     with bench.daemon() as daemon:
-        with Exchange(daemon.api, 'POST', '/add', [form.header, ('Transfer-Encoding', 'chunked')]) as exchange:
+        headers = [form.header, ('Transfer-Encoding', 'chunked')]
+        with Exchange(daemon.api, 'POST', '/add?stream-channels=true', headers) as exchange:
             exchange.send_beside(form, is_chunked=True)
             answer = exchange.answer_head()
             # They are more than this program wants to keep, too.
