@@ -5,7 +5,7 @@ package enum ClusterVersion {
     /// The version of an empty state, and of peers that advertise none.
     package static let first = 1
     /// The highest version that this program supports.
-    package static let newest = 7
+    package static let newest = 8
 }
 
 extension Command {
@@ -13,6 +13,7 @@ extension Command {
     package var requiredVersion: Int {
         switch self {
         case .activateVersion(let version, _): max(2, version)
+        case .lease(.releaseShards): 8
         case .lease(.join), .setRotation: 7
         case .lease: 6
         case .restoreDates, .disk, .setMaintenance, .expireMaintenance, .setDemoted: 4

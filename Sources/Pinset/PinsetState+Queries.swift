@@ -58,7 +58,8 @@ extension PinsetState {
     package func progress(of id: UploadID) -> UploadProgress? {
         guard openUploads.contains(id), let manifest = manifests[id] else { return nil }
         var progress = UploadProgress(
-            shardCount: manifest.entries.count, sealedCount: manifest.sealedCount,
+            shardCount: manifest.entries.count,
+            sealedCount: manifest.sealedCount - manifest.entries.vacantCount,
             sealedPayloadByteCount: Int(clamping: manifest.payloadByteCount), reservedByteCount: 0)
         for reservation in manifest.reservations {
             for _ in reservation.peers {

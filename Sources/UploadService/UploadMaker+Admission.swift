@@ -18,9 +18,9 @@ extension UploadMaker {
     private static let openLimit = 10_000
 
     /// - Throws: When too many uploads are open, or none are wanted.
-    package func checkRoom() async throws {
+    package func checkRoom(isInProgress: Bool = false) async throws {
         let (count, modes) = try await peer.driver.read(.applied) { ($0.openUploadCount, $0.modes) }
-        guard !modes.contains(.readOnly) else { throw UploadServiceError.readOnly }
+        guard isInProgress || !modes.contains(.readOnly) else { throw UploadServiceError.readOnly }
         guard count < Self.openLimit else {
             throw UploadServiceError.tooManyOpen(count: count)
         }

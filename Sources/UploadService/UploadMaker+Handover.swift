@@ -1,3 +1,5 @@
+import AsyncSupport
+import IngestAPI
 import Multiformats
 import NIOCore
 import PeerRuntime
@@ -31,7 +33,7 @@ extension UploadMaker {
         in shards: InheritedShards, _ write: (ByteBuffer) async throws -> Void
     ) async throws {
         var shards = shards
-        try await shards.readSections(with: bases.reader.shards, log: log) { _, sections in
+        try await shards.readSections(with: bases.reader.shards, log: log) { _, _, sections in
             var buffer = ByteBufferAllocator().buffer(capacity: 32 * sections.count)
             for section in sections {
                 buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: 32) { space in
@@ -40,6 +42,38 @@ extension UploadMaker {
                 }
             }
             try await write(buffer)
+        }
+    }
+
+    /// The same as a `ShardListing`.
+    package func listBlocksByShard(
+        in shards: InheritedShards, _ write: (ByteBuffer) async throws -> Void
+    ) async throws {
+        var shards = shards
+        try await shards.readSections(with: bases.reader.shards, log: log) { _, cid, sections in
+            let blocks = sections.flatMap { ShardListing.record($0.key, byteCount: $0.range.count) }
+            try await write(
+                ByteBuffer(bytes: ShardListing.record(cid.multihashKey32, byteCount: 0) + blocks))
+        }
+    }
+
+    /// Releases the shards of an upload that have these keys, and waits briefly for their space.
+    package func releaseShards(_ keys: Set<Key32>, of id: UploadID) async throws {
+        try await peer.versions.require(version: 8, for: "releasing shards of an upload")
+        let cids = try await peer.driver.read { state in
+            Set(state.writtenShards(of: id).compactMap(\.self))
+                .filter { keys.contains($0.multihashKey32) }.sorted()
+        }
+        try await peer.driver.perform(.lease(.releaseShards(id, cids)))
+        let deadline = ContinuousClock.now + .seconds(20)
+        try await Backoff(first: .milliseconds(20), limit: .seconds(1)).wait {
+            try await peer.driver.read { state in
+                let down = state.downPeers
+                return ContinuousClock.now > deadline
+                    || state.holders.allSatisfy {
+                        $0.droppingByteCount == 0 || down.contains($0.peer)
+                    }
+            }
         }
     }
 

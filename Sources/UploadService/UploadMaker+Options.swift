@@ -76,7 +76,7 @@ extension UploadMaker {
         if let owner { options.owner = state.currentOwner(owner) }
         guard state.hasClaims else { return options }
         var request = ClaimRequest(parameters, author: author)
-        let id = parameters.target?.datasetID.map(DatasetID.init)
+        let id = parameters.datasetID.map(DatasetID.init)
         let existing = state.dataset(id, orNamed: pin.name, owner: options.owner)
         var adoptsDefault = false
         if state.clusterVersion >= 4 {

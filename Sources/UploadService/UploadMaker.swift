@@ -52,7 +52,8 @@ package final class UploadMaker: Sendable {
         isResumable: Bool, leaseSeconds: Int? = nil, continuing predecessor: UploadID? = nil,
         joining leader: UploadID? = nil, log: Logger, open: (UploadSession) async throws -> Upload
     ) async throws -> Upload {
-        var (options, token) = try await admit(parameters, author: author)
+        var (options, token) = try await admit(
+            parameters, author: author, after: predecessor ?? leader)
         var expectedByteCount = expectedByteCount
         var inherited: InheritedBlocks?
         if let predecessor {

@@ -23,6 +23,7 @@ package struct UploadOpening: Codable, Sendable {
     package var predecessor: String?
     /// For a stream, the upload that it joins.
     package var leader: String?
+    package var terms: UploadTerms?
     var inherited: InheritedSelection?
     /// The upload belongs to a job on this peer, so no client could continue it elsewhere.
     var isLocalJob: Bool?
@@ -45,7 +46,9 @@ package struct UploadOpening: Codable, Sendable {
     }
 
     func parameters() throws -> AddParameters {
-        try AddParameters(parsing: QueryString.parse(query), now: openedAt)
+        var parameters = try AddParameters(parsing: QueryString.parse(query), now: openedAt)
+        parameters.terms = terms ?? UploadTerms()
+        return parameters
     }
 
     /// Whether another request may be this one again: a span of time has come to mean another end since, and only the

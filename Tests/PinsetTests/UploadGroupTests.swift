@@ -46,6 +46,23 @@ struct UploadGroupTests {
         #expect(endings == [.committed])
     }
 
+    @Test mutating func aGroupCommitsWithoutTheShardsThatItHasReleased() throws {
+        let release = Command.lease(.releaseShards(leader, [Names.cid("s0")]))
+        #expect(try Command(decoding: release.encoded) == release && release.requiredVersion == 8)
+        try cluster.run(.activateVersion(8, members: state.members.map(\.peer)))
+        try cluster.run(release)
+        try cluster.check()
+        #expect(
+            storedShards == [Names.cid("s1")] && state.progress(of: streams[0])?.sealedCount == 0)
+        #expect(state.allOpenUploads.allSatisfy { $0.isFenced })
+        try cluster.run(
+            .lease(.open(last, options(on: "a", sources: [leader]), leaseSeconds: 600)))
+        try cluster.fill(last, ["nodes"], reusing: ["s1"])
+        try cluster.commit(last, as: "root")
+        try cluster.check()
+        #expect(storedShards == Set(["s1", "nodes"].map(Names.cid)))
+    }
+
     @Test mutating func anAbortedStreamLeavesItsShardsToTheGroup() throws {
         try cluster.run(.abortUpload(streams[0], reason: "idle"))
         try cluster.check()

@@ -72,11 +72,11 @@ struct WireTests {
 
     @Test func newerFormatsAreRefusedByName() throws {
         var bytes = Command.unpin(Names.cid("r")).encoded
-        bytes[1] = 8
+        bytes[1] = 9
         let error = #expect(throws: WireError.self) { try Command(decoding: bytes) }
         #expect(
             error?.description
-                == "command has format version 8, this program reads up to 7; upgrade this peer")
+                == "command has format version 9, this program reads up to 8; upgrade this peer")
 
         let lines = snapshot(WireSamples.state)
         let head = Array(#"{"format":"ingestd-state","version":2}"#.utf8)

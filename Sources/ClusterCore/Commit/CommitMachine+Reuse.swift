@@ -12,8 +12,10 @@ extension CommitMachine {
         if plan.quotaByteCount != nil {
             // An earlier session may have listed some of them already.
             let added = Set(reused).subtracting(state.shardCIDs(ofUpload: plan.upload))
+            // The plan's source is the leader of a group, and the state's are all of its uploads.
+            let options = state.upload(plan.upload)?.options ?? plan.options
             try checkQuota(
-                adding: state.charge(ofShards: Array(added), addedWith: plan.options), in: state)
+                adding: state.charge(ofShards: Array(added), addedWith: options), in: state)
         }
         let commands = Command.reusing(reused, in: plan.upload, from: shards.count)
         shards += reused

@@ -170,10 +170,12 @@ extension CommitMachine {
         let byteCount = min(
             bounds.min() ?? ReservationSteps.smallestStepByteCount,
             allowance.reservationStepByteCount)
-        // One large reservation saves commands, but must not refuse a shard that fits compressed.
-        reservesCompressedSize =
-            plan.options.compresses && !state.hasSpace(for: 2 * byteCount, plan.options.policy, 0)
-        return reservesCompressedSize ? min(byteCount, Self.framingByteCount) : byteCount
+        // One large reservation saves commands, but must not refuse a shard that turns out smaller.
+        let ample = 2 * (reservesGradually ? max(byteCount, Self.extensionByteCount) : byteCount)
+        reservesSparingly =
+            (plan.options.compresses || reservesGradually)
+            && !state.hasSpace(for: ample, plan.options.policy, 0)
+        return reservesSparingly ? min(byteCount, Self.framingByteCount) : byteCount
     }
 
     /// Whether too many holders are down for the upload's code. A shard that stays too small for
@@ -193,7 +195,7 @@ extension CommitMachine {
         // A small commit that outgrows its estimate must not ask for most of the reserve.
         let estimated = plan.options.expectedByteCount == nil ? usual : 4 * needed
         var limit = reservesGradually ? needed + needed / 2 : estimated
-        if reservesCompressedSize { limit = needed + needed / 8 }
+        if reservesSparingly { limit = needed + needed / 8 }
         return min(usual, limit, needed + allowance.reservationStepByteCount)
     }
 

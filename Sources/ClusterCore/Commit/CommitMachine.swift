@@ -50,8 +50,8 @@ package struct CommitMachine: Sendable {
     var prepared: PreparedCommit?
     /// The file length that the opening command has tried to reserve.
     var openingReservation: Int?
-    /// The open shard has reserved less than it would need without compression.
-    var reservesCompressedSize = false
+    /// Space is scarce and the open shard's size is not known, so its reservation grows in small steps.
+    var reservesSparingly = false
     /// Whether the command that seals the last shard also tries to complete the upload.
     var attemptsCompletion = false
     /// Whether that attempt has succeeded.

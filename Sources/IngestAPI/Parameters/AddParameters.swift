@@ -37,6 +37,8 @@ package struct AddParameters: Equatable, Sendable {
     package var reusesNewestVersion = false
     /// Set if the upload edits the dataset `pin.name`.
     package var target: UploadTarget?
+    /// Not part of the query.
+    package var terms = UploadTerms()
     package var totals = Totals()
     /// False asks for a single shard without size limit.
     package var isSharded = true
@@ -53,6 +55,9 @@ package struct AddParameters: Equatable, Sendable {
     package var cidBase = Multibase.base32
 
     package init() {}
+
+    /// The dataset that the upload writes to, whatever its name is now.
+    package var datasetID: Int? { pin.name.isEmpty ? nil : target?.datasetID ?? terms.dataset }
 
     /// The size limit of shards, in bytes; nil for none.
     package var shardByteLimit: Int? {

@@ -46,9 +46,11 @@ package struct CatalogEntry: Equatable, Sendable, Codable {
     package var latest: CatalogVersion?
     /// The names of the drafts; absent if there is none.
     package var drafts: [String]?
+    /// Identifies the dataset across renames. Absent if it is removed, and up to release 0.7.0.
+    package var id: Int?
 
     private enum CodingKeys: String, CodingKey {
-        case name, owner, created, policy, versions, tags, latest, drafts
+        case id, name, owner, created, policy, versions, tags, latest, drafts
         case ownerName = "owner_name"
         case removedVersions = "removed_versions"
         case lastVersion = "last_version"

@@ -4,6 +4,24 @@ package struct UploadStatus: Equatable, Sendable, Codable {
         case open, committed, aborted
     }
 
+    /// Whether the result of a committed upload can be read now.
+    package enum Content: String, Codable, Sendable {
+        case readable
+        /// Peers that hold it are down.
+        case offline
+        case lost
+
+        /// Why an earlier commit must not be reported as a success.
+        package func failure(ofUpload id: String) -> (code: ErrorCode, message: String)? {
+            let start = "upload \(id) was committed, but"
+            return switch self {
+            case .readable: nil
+            case .offline: (.unavailable, "\(start) peers that hold its data are down")
+            case .lost: (.shardUnreadable, "\(start) data has been lost since; upload it again")
+            }
+        }
+    }
+
     /// The time for which an upload without a coordinator keeps its sealed shards.
     package struct Wait: Equatable, Sendable, Codable {
         package var since: WallTime
@@ -49,6 +67,10 @@ package struct UploadStatus: Equatable, Sendable, Codable {
     package var warning: String?
     /// Whether the version or plain pin that it has made is still live.
     package var isPinned: Bool?
+    /// Set once it is committed. Releases up to 0.7.0 have neither this field nor the next.
+    package var content: Content?
+    /// The dataset that it writes to, if that existed when the upload opened.
+    package var datasetID: Int?
     /// When its last byte arrived. These four are set while its coordinator is reachable.
     package var lastActive: WallTime?
     package var bytesPerSecond: Int?
@@ -60,7 +82,8 @@ package struct UploadStatus: Equatable, Sendable, Codable {
 
     private enum CodingKeys: String, CodingKey {
         case id, state, name, owner, coordinator, opened, offset, received, length, root, error
-        case dataset, warning, waiting, streams
+        case dataset, warning, waiting, streams, content
+        case datasetID = "dataset_id"
         case isPinned = "pinned"
         case lastActive = "last_active"
         case bytesPerSecond = "bytes_per_second"

@@ -9,6 +9,7 @@ extension CatalogEntry {
         self.init(
             name: dataset.name,
             created: WallTime(milliseconds: dataset.createdAt.millisecondsSinceEpoch))
+        id = dataset.isRemoved ? nil : dataset.id.rawValue
         owner = dataset.owner
         ownerName = state.ownerName(dataset.owner)
         policy = Policy(dataset.policy)

@@ -27,7 +27,8 @@ struct AddRoute: Sendable {
     let metrics: DaemonMetrics
 
     func respond(to call: APICall, dialect: AnswerDialect) async throws -> Response {
-        let parameters = try Self.parameters(of: call, dialect)
+        var parameters = try Self.parameters(of: call, dialect)
+        parameters.terms = try UploadTerms(call.request.headers)
         var form = try form(of: call, parameters, followsKubo: dialect == .kubo)
         var keyed: UploadID?
         // Kubo's route can commit several roots.
@@ -155,6 +156,7 @@ struct AddRoute: Sendable {
                 throw Problem(
                     .forbidden, "this Idempotency-Key belongs to an add that the token may not see")
             }
+            try state.checkEarlierResult(of: id)
             if call.hasAddPath, let edit = state.editDocument(of: id) {
                 return try JSONBody.encode(AddSummary(edit, owner: token?.owner, in: state)) + [10]
             }

@@ -113,6 +113,12 @@ struct UploadRoutes: Sendable {
             ) {
                 try await resumable.sealedBlocks($0)
             },
+            Route(
+                .post, "/uploads/{id}/blocks", scopes: [.ingest], freshness: .current,
+                traits: [.audited, .filtersByToken]
+            ) {
+                try await resumable.releaseShards($0)
+            },
             // An offset query interrupts the request in progress and reopens the upload.
             Route(
                 .head, "/uploads/{id}", scopes: [.ingest], availability: .whenReady,

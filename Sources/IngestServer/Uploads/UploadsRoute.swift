@@ -82,7 +82,7 @@ struct UploadsRoute: Sendable {
             id = given
         } else {
             // What cannot fit is refused before its first byte.
-            try await maker.checkRoom()
+            try await maker.checkRoom(for: opening)
             // Reading the inherited shards can outlast the connection. A repeated request finds it.
             let isLong = opening.predecessor != nil && given != nil
             let open = { @Sendable [opening] in
@@ -212,6 +212,7 @@ struct UploadsRoute: Sendable {
         orIfComplete answer: (CompleteUpload) async throws -> Result?
     ) async throws -> Result {
         if let upload = try await maker.completed(id), let result = try await answer(upload) {
+            try await maker.peer.driver.read { try $0.checkEarlierResult(of: id) }
             return result
         }
         do {
@@ -306,23 +307,7 @@ struct UploadsRoute: Sendable {
         return try await answer(id, dialect)
     }
 
-    /// `GET /uploads/{id}/blocks`: what an upload that continues this one need not send.
-    func sealedBlocks(_ call: APICall) async throws -> Response {
-        let id = try Self.id(call.argument)
-        try await checkControl(of: id, by: call.token)
-        let shards = try await maker.shards(ofPredecessor: id, owner: call.token?.owner)
-        let body = ResponseBody { [maker] writer in
-            try await maker.listBlocks(in: shards) { try await writer.write($0) }
-            try await writer.finish(nil)
-        }
-        let headers: HTTPFields = [
-            .contentType: "application/octet-stream", .cacheControl: "no-store",
-            .uploadOfflineBytes: "\(shards.offlineByteCount)",
-        ]
-        return Response(status: .ok, headers: headers, body: body).paced(on: call.context.channel)
-    }
-
-    private static func id(_ text: String) throws -> UploadID {
+    static func id(_ text: String) throws -> UploadID {
         guard let id = UploadID(text) else {
             throw Problem(
                 .uploadNotFound,
@@ -336,7 +321,7 @@ struct UploadsRoute: Sendable {
     }
 
     /// The coordinator does not see the token of a forwarded request, so this precedes forwarding.
-    private func checkControl(of id: UploadID, by token: TokenRecord?) async throws {
+    func checkControl(of id: UploadID, by token: TokenRecord?) async throws {
         guard let token, try await !maker.mayControl(id, with: token) else { return }
         throw Problem(
             .uploadNotFound,
@@ -480,6 +465,7 @@ struct UploadsRoute: Sendable {
             boundary: boundary, openedAt: now, length: try Self.length(request),
             metadata: dialect == .tus ? request.headers[.uploadMetadata] : nil,
             lease: try Self.lease(request))
+        opening.terms = try UploadTerms(request.headers)
         opening.predecessor = try request.headers[.uploadContinues].map { "\(try Self.id($0))" }
         opening.leader = try request.headers[.uploadJoins].map { "\(try Self.id($0))" }
         let isPlainCAR = parameters.format == .car && parameters.add.base == nil

@@ -40,6 +40,7 @@ extension LeaseCommand: WireValue {
             .array([5.wire, id.wire, reason.wire, since?.wire ?? .null])
         case .join(let id, let options, let leader):
             .array([6.wire, id.wire, options.wire, leader.wire])
+        case .releaseShards(let id, let shards): .array([7.wire, id.wire, shards.wire])
         }
     }
 
@@ -64,6 +65,7 @@ extension LeaseCommand: WireValue {
             self = .discard(
                 id, reason: try arguments.take(), waitingSince: try arguments.takeNullable())
         case 6: self = .join(id, try arguments.take(), leader: try arguments.take())
+        case 7: self = .releaseShards(id, try arguments.take())
         default: throw .unknownTag(what: what, tag: tag)
         }
         try arguments.finish()

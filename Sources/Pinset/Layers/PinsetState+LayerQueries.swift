@@ -76,8 +76,8 @@ extension PinsetState {
     }
 
     /// The shards of a layout that have no intact file, even on a peer that is down.
-    package func lostShards(ofLayout id: UploadID) -> Set<CID> {
-        lostShards(inLayers: layers(of: id))
+    package func lostShards(ofLayout id: UploadID, without holders: Set<PeerID> = []) -> Set<CID> {
+        lostShards(inLayers: layers(of: id), without: holders)
     }
 
     package func lostShards(of draft: Draft, without holders: Set<PeerID> = []) -> Set<CID> {

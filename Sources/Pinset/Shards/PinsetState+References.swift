@@ -153,6 +153,15 @@ extension PinsetState {
         }
     }
 
+    /// Removes shards from a fenced upload. Its other entries keep their numbers.
+    mutating func vacate(_ cids: Set<CID>, in id: UploadID) {
+        for (number, entry) in (manifests[id]?.entries ?? []).enumerated()
+        where entry.shard.map(cids.contains) == true {
+            _ = removeUse(ShardUse(upload: id, number: number))
+            cancelReservation(id, number)
+        }
+    }
+
     private mutating func cancelReservation(_ id: UploadID, _ number: Int) {
         if case .reserved(let reservation) = manifests[id]?.entries[number] {
             giveBack(reservation)

@@ -7,7 +7,8 @@ struct Manifest: Equatable, Sendable {
         /// Indirect, so that this large and short-lived case does not widen sealed entries.
         indirect case reserved(Reservation)
         case sealed(CID)
-        /// A cancelled reservation in a manifest that is being released.
+        /// A cancelled reservation in a manifest that is being released, or a shard that a fenced
+        /// upload has released.
         case vacant
 
         var shard: CID? { if case .sealed(let cid) = self { cid } else { nil } }

@@ -13,6 +13,7 @@ struct ManifestEntries: RandomAccessCollection, ExpressibleByArrayLiteral, Equat
 
     var startIndex: Int { 0 }
     var endIndex: Int { digests.count }
+    var vacantCount: Int { others.values.count { $0 == .vacant } }
 
     subscript(number: Int) -> Manifest.Entry {
         if let other = others[number] { return other }

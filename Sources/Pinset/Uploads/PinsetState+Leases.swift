@@ -21,6 +21,7 @@ extension PinsetState {
             if !upload.isFenced { _ = try openRecord(id) }
             guard upload.successor == nil else { throw .uploadEnded(id, committed: false) }
             if since == nil || since == waitingSince(upload) { discardUpload(id, reason: reason) }
+        case .releaseShards(let id, let cids): try release(Set(cids), ofGroup: id)
         }
         return .done
     }
@@ -53,7 +54,7 @@ extension PinsetState {
     }
 
     /// The shards that one open upload has written, with `nil` for an unsealed one. Positions are
-    /// stable: the list only grows, and unsealed shards become sealed.
+    /// stable: the list only grows, unsealed shards become sealed, and released ones become `nil`.
     ///
     /// Reused shards are left out, because they can hold blocks that the client may not read.
     package func ownShards(of id: UploadID) -> [CID?] {
@@ -105,6 +106,19 @@ extension PinsetState {
         let reason = "it was continued as upload \(id)"
         for previous in options.sources {
             fence(previous, UploadLease.Fence(reason: reason, at: logTime, successor: id))
+        }
+    }
+
+    private mutating func release(_ cids: Set<CID>, ofGroup id: UploadID) throws(Refusal) {
+        try checkContinuable(id, by: uploads[id]?.options.owner)
+        for writer in writers(of: id) {
+            // A writer could otherwise resume, or commit, with a shard that is gone.
+            if uploads[writer]?.isWritable == true {
+                fence(
+                    writer, UploadLease.Fence(reason: "its client has released shards", at: logTime)
+                )
+            }
+            vacate(cids, in: writer)
         }
     }
 

@@ -35,6 +35,22 @@ extension PinsetState {
         return offline
     }
 
+    /// Whether the version or draft that a committed upload has written can be read without these
+    /// holders. The writes of a draft may have been committed since.
+    package func isResultReadable(of upload: UploadRecord, without holders: Set<PeerID>) -> Bool {
+        guard case .committed(let committed, _) = upload.phase else { return true }
+        var cid: CID? = committed
+        if upload.result == nil, upload.options.request?.draft != nil {
+            if let draft = draft(writtenWith: upload.options) {
+                return lostShards(of: draft, without: holders).isEmpty
+            }
+            cid = dataset(writtenWith: upload.options).flatMap { version(.latest, of: $0.id) }?.root
+        }
+        return cid.flatMap { roots[$0] }.map {
+            lostShards(ofLayout: $0.upload, without: holders).isEmpty
+        } ?? true
+    }
+
     /// The shards with the content that the client has supplied, and may delete after a success.
     private func acknowledgedShards(of upload: UploadRecord, _ sharesLayers: Bool) -> [ShardRecord]
     {

@@ -1,3 +1,4 @@
+import Multiformats
 import ShardPlanner
 
 /// What lets a resumable upload outlive its coordinator (RFC 0040). Needs cluster version 6.
@@ -33,6 +34,9 @@ package enum LeaseCommand: Equatable, Sendable {
     case fence(UploadID, reason: String)
     /// Aborts an upload, fenced or not. With `waitingSince`, only if it has waited since that time.
     case discard(UploadID, reason: String, waitingSince: LogTime?)
+    /// Fences an upload and its streams, and takes shards from what a successor would inherit. Needs
+    /// cluster version 8.
+    case releaseShards(UploadID, [CID])
 }
 
 extension UploadRecord {

@@ -55,7 +55,7 @@ final class InheritedBlocks {
         // In a file, the lookups of each block take four system calls.
         let isSmall = source.shards.reduce(0) { $0 + $1.description.blockCount } <= memoryEntryLimit
         let builder = IndexBuilder(scratch: isSmall ? MemoryScratch() : peer.storage.scratch)
-        try await source.readSections(with: reader, log: peer.log) { number, sections in
+        try await source.readSections(with: reader, log: peer.log) { number, _, sections in
             for section in sections {
                 let byteCount =
                     section.envelopeByteCount == nil ? section.range.count : section.blockByteCount

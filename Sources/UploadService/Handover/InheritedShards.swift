@@ -89,10 +89,10 @@ package struct InheritedShards: Sendable {
 
     /// Visits the sections of each shard in order, and excludes the shards that cannot be read.
     ///
-    /// - Parameter visit: Receives the shard's number among those that stay.
+    /// - Parameter visit: Receives the shard's number among those that stay, and its CID.
     mutating func readSections(
         with reader: ShardReader, log: Logger,
-        _ visit: (Int, [ListedSection]) async throws -> Void
+        _ visit: (Int, CID, [ListedSection]) async throws -> Void
     ) async throws {
         var rest = exchange(&shards, with: [])[...]
         while !rest.isEmpty {
@@ -106,7 +106,7 @@ package struct InheritedShards: Sendable {
                 try Task.checkCancellation()
                 switch result {
                 case .success(let sections):
-                    try await visit(shards.count, sections)
+                    try await visit(shards.count, shard.description.cid, sections)
                     shards.append(shard)
                 case .failure(let error):
                     log.warning(

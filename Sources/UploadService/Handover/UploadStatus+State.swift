@@ -14,6 +14,8 @@ extension UploadStatus {
             shardsSealed: progress.reduce(0) { $0 + $1.sealedCount },
             reservedBytes: UInt64(progress.reduce(0) { $0 + $1.reservedByteCount }))
         owner = record.options.owner
+        datasetID = record.options.request?.dataset?.rawValue
+        content = Content(of: record, in: state)
         continuedBy = record.successor?.description
         let writable = state.streams(of: record.id).filter(\.isWritable)
         if !writable.isEmpty { streams = writable.map(\.id.description) }
@@ -47,5 +49,17 @@ extension UploadStatus {
             + (isFenced ? "" : "start that peer or ")
             + "rerun the same `ingest-cli add` or `put` through another peer (other clients cannot "
             + "change the peer); to release it, run `ingest-cli uploads abort \(id)`"
+    }
+}
+
+extension UploadStatus.Content {
+    /// `nil` unless the upload is committed.
+    package init?(of upload: UploadRecord, in state: PinsetState) {
+        guard case .committed = upload.phase else { return nil }
+        if state.isResultReadable(of: upload, without: state.downPeers) {
+            self = .readable
+        } else {
+            self = state.isResultReadable(of: upload, without: state.failedDisks) ? .offline : .lost
+        }
     }
 }

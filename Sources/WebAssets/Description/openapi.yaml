@@ -320,6 +320,8 @@ paths:
         - {name: Upload-Complete, in: header, description: '?1 if the body contains the entire upload', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Lease, in: header, description: 'Seconds of inactivity before the upload expires; can only shorten the configured lease', schema: {type: integer, minimum: 1}}
         - {name: Upload-Continues, in: header, description: 'ID of an upload of the same owner. The new upload ends it and takes over its sealed shards, so that their blocks are not stored again. Needs cluster version 6', schema: {type: string}}
+        - {name: Upload-Dataset, in: header, description: 'The id of GET /catalog/NAME. The upload writes to that dataset even after a rename, and fails if it was removed. POST /add takes it too', schema: {type: integer, minimum: 1}}
+        - {name: Upload-New-Terms, in: header, description: 'An upload that joins or continues one with the same name inherits its dataset, its policy and its admission. With ?1, it takes only the shards', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Joins, in: header, description: 'ID of an open upload of the same owner. The new upload is a stream of it, and takes a CAR without a root. Completing a stream seals its shards, which the upload that continues the joined one takes over. Needs cluster version 7', schema: {type: string}}
         - {name: Idempotency-Key, in: header, description: Repeating a request with the same key and token returns the same upload, schema: {type: string, minLength: 1, maxLength: 256}}
       requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary}}}}
@@ -351,8 +353,23 @@ paths:
         directory, symlink and inner file node that is not in its base. Shards whose peers are down are not listed; the
         header Upload-Offline-Bytes has their size.
       security: [{token: [ingest]}]
+      parameters:
+        - {name: by-shard, in: query, description: 'From cluster version 8 on, each key is followed by a big-endian size of 4 bytes, and the key of a shard with the size 0 precedes its blocks', schema: {type: boolean}}
       responses:
-        "200": {description: 'Multihash keys of 32 bytes each, in no particular order.', content: {application/octet-stream: {schema: {type: string, format: binary}}}}
+        "200": {description: 'Multihash keys of 32 bytes each, in no particular order.', content: {application/octet-stream: {schema: {type: string, format: binary}}, application/vnd.ingestd.shard-listing: {}}}
+        4XX: *failure
+        5XX: *unable
+    post:
+      tags: [uploads]
+      operationId: releaseShards
+      summary: Release sealed shards that the upload no longer needs.
+      description: >-
+        The body has up to 1,000 shard keys from by-shard. Afterwards, the upload and its streams accept no data, and
+        can only be continued or aborted. Needs cluster version 8.
+      security: [{token: [ingest]}]
+      requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary}}}}
+      responses:
+        "204": {description: The shards are released.}
         4XX: *failure
         5XX: *unable
   /uploads/{id}:
@@ -2219,6 +2236,8 @@ components:
         bytes_per_second: {type: integer, description: The recent rate. Absent while no data arrives.}
         seconds_left: {type: integer, description: At that rate. Absent if the length is unknown.}
         idle: {type: boolean, description: 'Its client has gone, or has sent nothing for a minute.'}
+        content: {enum: [readable, offline, lost], description: Present once it is committed. Whether its version or draft can be read now.}
+        dataset_id: {type: integer, description: The dataset that it writes to. Absent if it creates one.}
         pinned: {type: boolean, description: Present if it has made a version or a plain pin. Whether that is still live.}
         warning: {type: string, description: Present while its root is spread over fewer hosts or zones than usual.}
         error: {$ref: '#/components/schemas/Problem'}
@@ -2387,6 +2406,7 @@ components:
             lock_for_seconds: {type: number}
             retention: {type: object, required: [keep_last, keep_daily, keep_weekly, keep_monthly]}
         versions: {type: integer, description: The number of live versions.}
+        id: {type: integer, description: Identifies the dataset across renames. Absent if it is removed.}
         last_version: {type: integer, description: The highest number that a version has had.}
         draft_bytes: {type: integer, description: 'The size of the files in its drafts, multipart uploads and imports.'}
         skipped_versions: {type: array, items: {type: array, items: {type: integer}}, description: 'Lower numbers that no version has had, as pairs of inclusive bounds.'}
