@@ -40,8 +40,6 @@ package struct SourceChanged: Error, CustomStringConvertible {
 /// Tells whether an entry is still the same: by its path, kind, size, time and metadata, not by its bytes.
 final class EntryFingerprint {
     private let hasher: BlockHasher
-    /// Describing metadata uses reflection, which costs more than reading a small file.
-    private let emptyMetadataText = "\(EntryMetadata.none)"
 
     init() throws {
         hasher = try BlockHasher(.sha2_256)
@@ -54,9 +52,7 @@ final class EntryFingerprint {
         var bytes: [UInt8] = []
         bytes.appendNumber(UInt64(entry.path.components.count))
         for name in entry.path.components { bytes.appendRun(name) }
-        let metadata =
-            entry.metadata == EntryMetadata.none ? emptyMetadataText : "\(entry.metadata)"
-        bytes.appendRun(Array("\(entry.kind) \(metadata)".utf8))
+        bytes.appendRun(Array(Self.text(entry.kind, entry.metadata).utf8))
         switch content {
         case .directory: break
         case .file, .unopenedFile:
@@ -68,5 +64,20 @@ final class EntryFingerprint {
         }
         let digest = try bytes.withUnsafeBytes { try hasher.digest($0) }
         return digest[..<8].reduce(0) { $0 << 8 | UInt64($1) }
+    }
+
+    /// Saved resume states contain hashes of this text, so it must not follow the names in the source.
+    static func text(_ kind: EntryKind, _ metadata: EntryMetadata) -> String {
+        let name =
+            switch kind {
+            case .file: "file"
+            case .directory: "directory"
+            case .symlink: "symlink"
+            }
+        let mode = metadata.mode.map { "Optional(\($0))" } ?? "nil"
+        let time = metadata.mtime.map {
+            "Optional(Importer.UnixFSTime(seconds: \($0.seconds), nanoseconds: \($0.nanoseconds)))"
+        }
+        return "\(name) EntryMetadata(mode: \(mode), mtime: \(time ?? "nil"))"
     }
 }
