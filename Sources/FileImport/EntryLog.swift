@@ -11,6 +11,8 @@ package final class EntryLog: BlockSink {
     package let cache: HashCacheWriter?
     private let report: Handler
     private var held: ImportedEntry?
+    package private(set) var fileCount = 0
+    package private(set) var contentByteCount: UInt64 = 0
 
     package init(cache: HashCacheWriter? = nil, _ report: @escaping Handler) {
         self.cache = cache
@@ -24,6 +26,10 @@ package final class EntryLog: BlockSink {
 
     package func entryDone(_ entry: ImportedEntry) throws {
         cache?.entryDone(entry)
+        if entry.kind == .file {
+            fileCount += 1
+            contentByteCount += entry.fileByteCount
+        }
         if let held { try report(held) }
         held = entry
     }

@@ -12,8 +12,13 @@ package final class ProgressMeter: Sendable {
 
     /// What is done with the bytes, for a log.
     package let phase: String
+    /// What earlier steps of the same transfer have done. A display adds it to every count.
+    package let precedingByteCount: Int
 
-    package init(phase: String = "transferring") { self.phase = phase }
+    package init(phase: String = "transferring", precedingByteCount: Int = 0) {
+        self.phase = phase
+        self.precedingByteCount = precedingByteCount
+    }
 
     /// Bytes that have passed; goes back when some have to pass again.
     package var byteCount: Int {

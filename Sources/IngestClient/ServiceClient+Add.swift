@@ -19,6 +19,7 @@ extension ServiceClient {
         key: String?, body: any RequestBodySource
     ) async throws -> AddedOutput {
         var request = request(.POST, APIPath.add, parameters.queryItems)
+        request.headers.add(contentsOf: parameters.terms.headers)
         if let key { request.headers.replaceOrAdd(name: "Idempotency-Key", value: key) }
         request.headers.replaceOrAdd(name: "Content-Type", value: contentType)
         return try await send(request, body, byteCount: byteCount, readAdded)

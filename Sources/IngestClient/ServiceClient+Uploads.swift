@@ -33,6 +33,7 @@ extension ServiceClient {
         var items = parameters.queryItems.filter { $0.name != "format" }
         items.append(QueryItem(name: "format", value: format.rawValue))
         var request = request(.POST, APIPath.uploads, items)
+        request.headers.add(contentsOf: parameters.terms.headers)
         if let contentType {
             request.headers.replaceOrAdd(name: "Content-Type", value: contentType)
         }
@@ -76,6 +77,9 @@ extension ServiceClient {
         if response.status == .notFound, found.owner != nil, found.state != .aborted {
             throw ClientError.refused(
                 ErrorDocument(.uploadNotFound, "upload \(id) belongs to another token"))
+        }
+        if let (code, message) = found.content?.failure(ofUpload: id) {
+            throw ClientError.refused(ErrorDocument(code, message))
         }
         if found.state == .committed, let root = found.root { return .complete(root: root) }
         if found.isStranded, response.status != .notFound { return .stranded(found) }

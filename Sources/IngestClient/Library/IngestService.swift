@@ -51,7 +51,7 @@ public struct IngestService: Sendable {
             let target = try await context.targetDataset(of: parameters.pin)
             if let warning = target.cidOptionsWarning(for: parameters) { onNotice(warning) }
             let upload = SourceUpload(
-                input, target.recordingCIDOptions(in: parameters), identity: identity,
+                input, target.completing(parameters), identity: identity,
                 in: context)
             let outcome = try await upload.run()
             return UploadResult(

@@ -37,51 +37,81 @@ struct RootCopy {
                 try await transfer(open(state, listsBase: restartCount > 0), state, meter)
                 try state.remove()
                 return meter.transferredByteCount
-            } catch let stranded as UploadStranded {
-                // The blocks are sent again, and those in its sealed shards are not stored twice.
-                let previous = try await context.predecessor(stranded.upload, listsBlocks: false)
-                guard var saved = try state.load() else { continue }
-                let base = saved.base.flatMap {
-                    state.loadBlocks(of: $0, scratch: context.workshop.scratch)
-                }
-                (saved.upload, saved.predecessor) = ("", previous?.upload)
-                (saved.seed, saved.fingerprints) = (Self.makeSeed(), fingerprints)
-                try state.clear()
-                try state.save(saved, base: base)
-            } catch let error as ClientError where error.endsUpload {
-                let stale: [ErrorCode?] = [
-                    .uploadGone, .uploadNotFound, .uploadComplete, .baseBlockMissing, .pinNotFound,
-                ]
-                restartCount += 1
-                guard stale.contains(error.errorCode), restartCount <= 2 else {
-                    try await discard(state)
-                    throw error
-                }
-                context.notify("\(root): starting over: \(error.cause)")
-                if let saved = try state.load(), saved.predecessor != nil { try await abort(saved) }
-                try state.clear()
-            } catch let error as MirrorSourceError where error.cause.endsUpload {
-                try await discard(state)
-                throw error
             } catch {
-                guard let id = try state.load()?.upload, !id.isEmpty else { throw error }
-                throw UploadInterruption.stillOpen(upload: id, cause: error)
+                try await handle(error, state, restartCount: &restartCount)
             }
         }
     }
 
-    /// Removes what an earlier process left for a root that needs no copy any more.
-    func discardEarlierAttempt() async throws {
-        if SavedUploads.exists(identity) { try await discard(SavedUploads(identity)) }
+    /// Carries out what `UploadStep` decides, and returns if another attempt follows.
+    private func handle(_ error: any Error, _ state: SavedUploads, restartCount: inout Int)
+        async throws
+    {
+        let saved = try state.loadMirror()
+        let isSourceGone = (error as? MirrorSourceError)?.cause.endsUpload == true
+        // A block that fails its verification comes from the source, where repair may restore it.
+        let failure: FailureKind =
+            isSourceGone
+            ? .sourceInvalid
+            : error is ClientError || error is UploadStranded ? FailureKind(error) : .interrupted
+        // A saved key may have opened an upload whose ID was lost with the response.
+        let situation = UploadSituation(
+            source: .mirror, upload: saved == nil ? .notOpened : .open, isSaved: true,
+            hasDefaultBase: true, mayRetry: restartCount < 2)
+        let step = UploadStep.next(after: failure, in: situation)
+        if step.aborts { try await abort(saved) }
+        switch step {
+        case .continueUpload, .continueWithOneStream, .releaseUnusedShards:
+            if let saved, let id = saved.upload {
+                return try await saveSuccessor(of: id, saved, in: state)
+            }
+            restartCount += 1
+        case .startOver, .abortAndStartOver:
+            restartCount += 1
+            context.notify(
+                "\(root): starting over: \((error as? ClientError)?.cause ?? "\(error)")")
+            try state.clear()
+        case .leaveOpen:
+            throw saved?.upload.map { UploadInterruption.stillOpen(upload: $0, cause: error) }
+                ?? error
+        case .abortAndFail, .fail:
+            try state.remove()
+            throw error
+        }
     }
 
-    private func discard(_ state: SavedUploads) async throws {
-        try await abort(state.load())
+    /// The blocks are sent again, and those in the upload's sealed shards are not stored twice.
+    private func saveSuccessor(
+        of upload: String, _ saved: SavedUpload.Mirror, in state: SavedUploads
+    )
+        async throws
+    {
+        let previous = try await context.predecessor(upload, listsBlocks: false)
+        let base = saved.base.flatMap {
+            state.loadBlocks(of: $0, scratch: context.workshop.scratch)
+        }
+        let successor = SavedUpload.Mirror(
+            seed: Self.makeSeed(), fingerprints: fingerprints, base: saved.base,
+            predecessor: previous?.upload)
+        try state.clear()
+        try state.save(.mirror(successor), base: base)
+    }
+
+    /// Removes what an earlier process left for a root that needs no copy any more.
+    func discardEarlierAttempt() async throws {
+        guard SavedUploads.exists(identity) else { return }
+        let state = try SavedUploads(identity)
+        try await dropOutdated(state.loadMirror())
         try state.remove()
     }
 
-    private func abort(_ saved: SavedUpload?) async throws {
-        guard let id = saved?.upload, !id.isEmpty else { return }
+    private func dropOutdated(_ saved: SavedUpload.Mirror?) async throws {
+        let situation = UploadSituation(source: .mirror, upload: .open)
+        if UploadStep.next(after: .outdated, in: situation).aborts { try await abort(saved) }
+    }
+
+    private func abort(_ saved: SavedUpload.Mirror?) async throws {
+        guard let id = saved?.upload else { return }
         do {
             if try await context.client.upload(id).state != .committed {
                 try await context.client.abortUpload(id)
@@ -95,21 +125,25 @@ struct RootCopy {
         var comparison = listsBase ? nil : BaseComparison(from: source, to: context)
         var (saved, base) = try await prepare(state, comparing: &comparison)
         var retries = context.retries
-        if saved.upload.isEmpty {
+        let id: String
+        if let known = saved.upload {
+            id = known
+        } else {
             var parameters = parameters
             parameters.base = base?.root.description
             let key = saved.seed.map { "\($0)" }.joined(separator: "-")
-            saved.upload = try await retries.run {
+            id = try await retries.run {
                 try await context.client.openUpload(
                     parameters, .car, contentType: nil, byteCount: nil, lease: nil, key: key,
                     continuing: saved.predecessor)
             }
-            try state.save(saved, base: nil)
-            try state.saveOrigin(of: saved.upload, identity, context.client)
+            saved.upload = id
+            try state.save(.mirror(saved))
+            try state.saveOrigin(of: id, identity, context.client)
         }
         var wait = CoordinatorWait(patience: retries.patience, canContinue: true)
         let position = try await retries.run {
-            let position = try await context.client.position(of: saved.upload)
+            let position = try await context.client.position(of: id)
             if case .stranded(let status) = position { throw try wait.check(status) }
             return position
         }
@@ -117,16 +151,16 @@ struct RootCopy {
             throw ClientError.refused(
                 ErrorDocument(.uploadGone, "an earlier copy is no longer current"))
         }
-        if offset > 0 { context.notify("resuming upload \(saved.upload) from byte \(offset)") }
+        if offset > 0 { context.notify("resuming upload \(id) from byte \(offset)") }
         return OpenUpload(
-            id: saved.upload, base: base, offset: offset, nodes: comparison?.nodes ?? [:])
+            id: id, base: base, offset: offset, nodes: comparison?.nodes ?? [:])
     }
 
     /// The idempotency key is saved before the upload is opened, so a kill leaves no orphan.
     private func prepare(_ state: SavedUploads, comparing comparison: inout BaseComparison?)
-        async throws -> (SavedUpload, BaseBlocks?)
+        async throws -> (SavedUpload.Mirror, BaseBlocks?)
     {
-        if let saved = try state.load() {
+        if let saved = try state.loadMirror() {
             let base = saved.base.flatMap {
                 state.loadBlocks(of: $0, scratch: context.workshop.scratch)
             }
@@ -135,10 +169,10 @@ struct RootCopy {
             // Other options for the storage replace an upload, which may have been refused for its size.
             let isUsable =
                 isSame
-                || !saved.upload.isEmpty
+                || saved.upload != nil
                     && saved.fingerprints.dropFirst().allSatisfy { $0 == fingerprints[1] }
             if isUsable, saved.base == nil || base != nil { return (saved, base) }
-            try await abort(saved)
+            try await dropOutdated(saved)
         }
         try state.clear()
         var base: BaseBlocks?
@@ -149,11 +183,10 @@ struct RootCopy {
                 base = try await context.baseBlocks(found.root)
             }
         }
-        let saved = SavedUpload(
-            upload: "", seed: Self.makeSeed(),
-            bodyByteCount: 0, fingerprints: fingerprints,
-            base: base.map { .init(root: "\($0.root)", isComplete: $0.isComplete) })
-        try state.save(saved, base: base)
+        let saved = SavedUpload.Mirror(
+            seed: Self.makeSeed(), fingerprints: fingerprints,
+            base: base.map { SavedUpload.Base($0) })
+        try state.save(.mirror(saved), base: base)
         return (saved, base)
     }
 
@@ -195,5 +228,11 @@ struct RootCopy {
                 }
             }
         }
+    }
+}
+
+extension SavedUploads {
+    fileprivate func loadMirror() throws -> SavedUpload.Mirror? {
+        if case .mirror(let saved) = try load() { saved } else { nil }
     }
 }

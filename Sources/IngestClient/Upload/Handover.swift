@@ -5,10 +5,10 @@ import ShardPlanner
 import Synchronization
 
 /// An upload cannot be resumed, but another one can continue with its sealed shards (RFC 0040).
-struct UploadStranded: Error {
+struct UploadStranded: Error, CustomStringConvertible {
     let upload: String
-    /// Set if the reason is not the loss of its coordinator.
-    var cause: (any Error)?
+
+    var description: String { "upload \(upload) has lost its coordinator" }
 }
 
 /// The upload that a new one continues.
@@ -21,6 +21,9 @@ struct Predecessor: @unchecked Sendable {
     var blocks: BaseBlocks?
     /// Whether further streams can join it.
     var isJoinable = false
+    var sealedByteCount = 0
+    /// Otherwise its successor takes only the shards, and is admitted as a new upload.
+    var passesOnTerms = true
 }
 
 /// Decides how long a client waits for a coordinator, or for the holders of its shards, before it
@@ -110,10 +113,6 @@ extension UploadContext {
         }
     }
 
-    func isOpen(_ upload: String) async throws -> Bool {
-        try await retrying { try await client.uploadIfKnown(upload)?.state == .open }
-    }
-
     /// The open upload that has the shards of this one; `nil` if it has been committed or aborted.
     ///
     /// Its streams are sealed first, so that all the blocks that they have acknowledged count.
@@ -126,14 +125,14 @@ extension UploadContext {
     {
         var wait = CoordinatorWait(patience: retries.patience, canContinue: true)
         return try await retrying {
-            var status = try await client.uploadIfKnown(upload)
-            while let next = status?.continuedBy { status = try await client.uploadIfKnown(next) }
+            var status = try await client.newestUpload(after: upload)
             if let open = status, let streams = open.streams {
                 try await seal(streams)
                 status = try await client.uploadIfKnown(open.id)
             }
             guard let status, status.state == .open || status.waiting != nil else { return nil }
             var found = Predecessor(upload: status.id, shardCount: status.shardsSealed)
+            found.sealedByteCount = Int(clamping: status.sealedBytes ?? 0)
             found.isJoinable = status.waiting == nil
             do {
                 if listsBlocks {
@@ -162,6 +161,9 @@ extension UploadContext {
                         where error is UploadStranded || (error as? ClientError)?.endsUpload == true
                     {
                         // The list of the stored blocks shows what has to be sent again.
+                    } catch  where FailureKind(error) == .noSpace {
+                        // This frees its reservation. Its sealed shards stay with the group.
+                        try await client.abortUpload(id)
                     }
                 }
             }
@@ -177,6 +179,13 @@ extension ClientError {
 }
 
 extension ServiceClient {
+    /// The last upload in the chain that continues this one, which may be itself.
+    func newestUpload(after id: String) async throws -> UploadStatus? {
+        var status = try await uploadIfKnown(id)
+        while let next = status?.continuedBy { status = try await uploadIfKnown(next) }
+        return status
+    }
+
     /// `nil` if the cluster does not know the upload, or hides it from this token.
     func uploadIfKnown(_ id: String) async throws -> UploadStatus? {
         do {

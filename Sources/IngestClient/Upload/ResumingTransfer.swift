@@ -62,8 +62,7 @@ struct ResumingTransfer {
                 }
             } catch let error as ClientError where error.errorCode == .shardUnreadable {
                 // Its successor inherits the readable shards, and gets the others again.
-                guard canContinue else { throw error }
-                throw UploadStranded(upload: upload, cause: error)
+                throw error
             } catch let error as ClientError {
                 wasTaken = false
                 // A request that failed after hours may have brought much.

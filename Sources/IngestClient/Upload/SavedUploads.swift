@@ -4,28 +4,6 @@ import Multiformats
 import PosixIO
 import Spill
 
-/// An upload that is open at a service, as this machine remembers it.
-struct SavedUpload: Codable {
-    var upload: String
-    /// Makes the same form again.
-    var seed: [UInt64]
-    var bodyByteCount: UInt64
-    var fingerprints: [UInt64]
-    /// Set for a partial CAR.
-    var base: Base?
-    /// See `UploadBatch`.
-    var batch: String?
-    /// The upload that this one continues.
-    var predecessor: String?
-    /// Set for the leader of a group of streams, which has no body.
-    var isGroup: Bool?
-
-    struct Base: Codable {
-        var root: String
-        var isComplete: Bool
-    }
-}
-
 /// Remembers uploads that are open, one directory for each source with its options and service, below
 /// `$XDG_STATE_HOME/ingest-cli/uploads`. One process at a time has such a directory.
 final class SavedUploads: Sendable {
@@ -142,12 +120,8 @@ final class SavedUploads: Sendable {
             SavedUpload.self, from: FileSystem.loadFile(path, byteLimit: Self.fileByteLimit))
     }
 
-    func save(_ upload: SavedUpload, base: BaseBlocks?, inherited: BaseBlocks? = nil) throws {
-        var upload = upload
+    func save(_ upload: SavedUpload, base: BaseBlocks? = nil, inherited: BaseBlocks? = nil) throws {
         try inherited?.save(to: inheritedPath)
-        if let base {
-            upload.base = .init(root: base.root.description, isComplete: base.isComplete)
-        }
         try base?.save(to: blocksPath)
         try FileSystem.saveFile(path, try JSONBody.encode(upload), permissions: 0o600)
     }

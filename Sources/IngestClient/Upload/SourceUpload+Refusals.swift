@@ -2,7 +2,7 @@ import FileImport
 import IngestAPI
 
 /// An upload that was refused for its size stays open, and holds the quota or the space that a
-/// rerun with other options needs. That rerun therefore replaces it.
+/// rerun needs. A rerun with other options replaces it, and one with another source trims it.
 extension SourceUpload {
     /// Like `identity`, without the options.
     private var subject: [String] {
@@ -16,9 +16,7 @@ extension SourceUpload {
 
     func noteRefusal(of upload: String) {
         do {
-            let record = SavedUpload(
-                upload: upload, seed: [], bodyByteCount: 0, fingerprints: [fingerprint])
-            try SavedUploads(subject).save(record, base: nil)
+            try SavedUploads(subject).save(.refusal(upload: upload, fingerprint: fingerprint))
         } catch {
             context.notify(
                 "cannot save the resume state, so abort upload \(upload) before a rerun with other options: \(error)"
@@ -29,12 +27,46 @@ extension SourceUpload {
     func replaceRefusedUpload() async throws {
         guard !identity.isEmpty, try SavedUploads.exists(subject) else { return }
         let state = try SavedUploads(subject)
-        if let refused = try state.load(), refused.fingerprints != [fingerprint] {
+        let situation = UploadSituation(source: isPlannable ? .files : .archive, upload: .open)
+        if case .refusal(let upload, let refused) = try state.load(), refused != fingerprint,
+            UploadStep.next(after: .superseded, in: situation).aborts
+        {
             context.notify(
-                "aborting the refused upload \(refused.upload), because the options have changed")
-            await abort(refused.upload)
+                "aborting the refused upload \(upload), because the options have changed")
+            await abort(upload)
         }
         try state.remove()
+    }
+
+    /// Hashes the rest of the source to learn which stored shards it still needs, and releases others.
+    ///
+    /// - Throws: `UploadBlocked`.
+    mutating func releaseUnusedShards() async throws {
+        history.mayHaveUnusedShards = false
+        try await findPredecessor()
+        guard let stored = predecessor else { return }
+        // The owner may have lowered the redundancy to make the upload fit.
+        history.uploadsWithOldTerms.insert(stored.upload)
+        predecessor?.passesOnTerms = false
+        let needed = BaseBlocks.none(scratch: context.workshop.scratch)
+        let base = try await findBase()?.blocks ?? .none(scratch: context.workshop.scratch)
+        let plan = try await makePlan(base, cache: makeCache(), needed: needed)
+        report.beginWalk(isChanged: false)
+        let shards = try await context.retrying { [client] in
+            try await client.shardUses(of: stored.upload, needing: needed)
+        }
+        guard let shards else {
+            // The whole upload would fit into the space that its shards take now.
+            if plan.summary.storedByteCount <= stored.sealedByteCount { throw UploadBlocked() }
+            return
+        }
+        let unused = ShardUse.toRelease(shards, missingByteCount: Int(clamping: plan.bodyByteCount))
+        guard !unused.isEmpty else { return }
+        context.notify(
+            "releasing \(unused.count.counting("shard")) with data that the source no longer has")
+        try await context.retrying { [client] in try await client.release(unused, of: stored.upload)
+        }
+        try await findPredecessor()
     }
 
     private var fingerprint: UInt64 {

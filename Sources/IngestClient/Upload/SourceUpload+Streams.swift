@@ -1,6 +1,5 @@
 import FileImport
 import IngestAPI
-import PosixIO
 
 /// Uploads whose leaves are sent in several streams while the source is read (RFC 0043).
 extension SourceUpload {
@@ -31,48 +30,35 @@ extension SourceUpload {
         }
     }
 
-    /// Continues the group of an earlier process, unless it has ended.
-    mutating func resumeGroup(_ leader: String) async throws {
-        try await findPredecessor(leader, isRerun: true)
-        guard predecessor == nil else { return }
-        context.notify("starting over because upload \(leader) no longer exists")
-        try lockedState?.clear()
-    }
-
-    /// Plans the upload and stores its new leaves, if there are many. Their group then becomes the
-    /// predecessor.
-    mutating func planWhileStreaming(_ base: BaseBlocks, cache: HashCache?, size: SourceSize?)
-        async throws -> VersionPlan
+    /// Plans the upload and stores its new leaves, if there are many.
+    ///
+    /// - Returns: The upload of the remaining blocks, which continues the group of the streams.
+    mutating func streamLeaves(missingFrom base: BaseBlocks, cache: HashCache?, size: SourceSize?)
+        async throws -> SourceUpload
     {
-        let (upload, stored) = (sendingBlocks, predecessor?.blocks)
-        var memory = lockedState
+        guard context.isResumable else { return partial(try await makePlan(base, cache: cache)) }
+        let upload = sendingBlocks
         let group = StreamGroup(
-            context, upload.parameters, stored: stored ?? .none(scratch: context.workshop.scratch),
+            context, upload.parameters,
+            stored: predecessor?.blocks ?? .none(scratch: context.workshop.scratch),
             expectedByteCount: size?.totalByteCount
-        ) {
-            memory = try memory ?? upload.remember()
-            return try await upload.openLeader(byteCount: size?.totalByteCount, &memory)
-        }
+        ) { try await upload.openLeader(byteCount: size?.totalByteCount) }
+        let plan: VersionPlan
         do {
-            let plan = try await plan(base, cache: cache, with: group, size: size)
-            if let leader = group.leader {
-                let shardCount = try await context.retrying { [client] in
-                    try await client.upload(leader).shardsSealed
-                }
-                predecessor = Predecessor(
-                    upload: leader, shardCount: shardCount, blocks: group.stored)
-                lockedState = memory
-            }
-            return plan
+            defer { history.streamedByteCount += Int(clamping: group.sentByteCount) }
+            plan = try await self.plan(base, cache: cache, with: group, size: size)
         } catch {
             await group.stop()
-            guard let leader = group.leader else {
-                if predecessor == nil { forget(memory) }
-                throw error
-            }
-            predecessor = nil
-            throw await outcome(of: error, inGroup: leader, memory)
+            history.failedStreamCount = group.streamCount
+            throw error
         }
+        var rest = partial(plan)
+        if let leader = group.leader {
+            let status = try await context.retrying { [client] in try await client.upload(leader) }
+            rest.predecessor = Predecessor(
+                upload: leader, shardCount: status.shardsSealed, blocks: group.stored)
+        }
+        return rest
     }
 
     /// A file that changes while it is read costs another walk, which reads it from a copy. The
@@ -88,6 +74,7 @@ extension SourceUpload {
                 guard live.noteChange(change) else { throw change }
                 context.notify("reading \(change.path) again, because it changed")
                 input.live = live
+                history.mayHaveUnusedShards = true
                 report.beginWalk(isChanged: true)
             }
         }
@@ -95,59 +82,21 @@ extension SourceUpload {
 
     /// Opens the upload that the streams join, unless the predecessor can be that upload.
     ///
-    /// - Parameters:
-    ///   - byteCount: What the service checks its free space against.
-    ///   - memory: Set to `nil` if the upload cannot be saved in it.
-    private func openLeader(byteCount: Int?, _ memory: inout SavedUploads?) async throws -> String {
+    /// - Parameter byteCount: What the service checks its free space against.
+    private func openLeader(byteCount: Int?) async throws -> String {
+        try current.lockState()
         let leader: String
-        if let predecessor, predecessor.isJoinable {
+        if let predecessor, predecessor.isJoinable, predecessor.passesOnTerms {
             leader = predecessor.upload
         } else {
             var retries = context.retries
             leader = try await open(
                 .car, byteCount: byteCount.map { UInt64($0) },
-                lease: memory == nil ? Self.streamLease : nil,
                 key: "\(UInt64.random(in: 0...UInt64.max))-\(UInt64.random(in: 0...UInt64.max))",
                 &retries)
         }
-        leases.keep(leader, client)
-        let saved = SavedUpload(
-            upload: leader, seed: [], bodyByteCount: 0, fingerprints: [],
-            batch: parameters.pin.version.batch, isGroup: true)
-        do {
-            try memory?.save(saved, base: nil)
-            try memory?.saveOrigin(of: leader, identity, client)
-        } catch let error as IOError {
-            warnOfForgetting(error)
-            memory = nil
-        }
+        current.adopt(leader, hasOtherWriters: true)
+        try current.save(.group(leader: leader, batch: parameters.pin.version.batch))
         return leader
     }
-
-    /// The error to report for a failure while streaming, and what becomes of the group.
-    private func outcome(of error: any Error, inGroup leader: String, _ memory: SavedUploads?) async
-        -> any Error
-    {
-        if error is UploadStranded { return UploadStranded(upload: leader) }
-        if UploadStream.hasEnded(after: error) {
-            // While the service cannot be asked, the group is assumed to be open.
-            let status = try? await context.retrying { try await client.upload(leader) }
-            guard let status, status.state != .open, status.waiting == nil else {
-                return UploadStranded(upload: leader, cause: error)
-            }
-            forget(memory)
-            return status.error.map(ClientError.refused) ?? error
-        }
-        if (error as? ClientError)?.rulesOutRetry == true {
-            await abort(leader)
-            forget(memory)
-            return error
-        }
-        return await leaveOpen(leader, after: error, memory)
-    }
-}
-
-extension ClientError {
-    /// Whether the same command can never complete its upload, so that its shards are of no use.
-    var rulesOutRetry: Bool { [.versionConflict, .typeConflict].contains(errorCode) }
 }

@@ -74,6 +74,7 @@ final class StreamGroup: LeafStreams {
         events = stream.makeAsyncIterator()
     }
 
+    var streamCount: Int { streams.count }
     var worthwhileByteCount: Int { context.streamedByteCount }
 
     func open() async throws -> Bool {

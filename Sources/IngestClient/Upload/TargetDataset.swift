@@ -12,12 +12,15 @@ package struct TargetDataset: Sendable {
         self.entry = entry
     }
 
-    /// Adds the CID options, which the service cannot derive from a partial CAR.
-    package func recordingCIDOptions(in parameters: AddParameters) -> AddParameters {
-        guard hasNumberedVersions, parameters.format != .car else { return parameters }
-        var recorded = parameters
-        recorded.pin.version.cidOptions = parameters.cidOptions
-        return recorded
+    /// Binds an upload to the dataset, and adds the CID options, which the service cannot derive from
+    /// a partial CAR.
+    package func completing(_ parameters: AddParameters) -> AddParameters {
+        var completed = parameters
+        completed.terms.dataset = entry?.id
+        if hasNumberedVersions, parameters.format != .car {
+            completed.pin.version.cidOptions = parameters.cidOptions
+        }
+        return completed
     }
 
     /// Warns that an add cannot reuse the blocks of the previous version.

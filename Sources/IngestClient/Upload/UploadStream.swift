@@ -25,11 +25,6 @@ final class UploadStream: @unchecked Sendable {
         wait = CoordinatorWait(patience: retries.patience, canContinue: true)
     }
 
-    /// Whether an error means that a stream accepts no more data.
-    static func hasEnded(after error: any Error) -> Bool {
-        (error as? ClientError)?.hasEndedPredecessor == true
-    }
-
     /// Returns once the service has acknowledged the unit.
     ///
     /// - Parameter mayRetire: Asked if the service is too busy to take the unit.

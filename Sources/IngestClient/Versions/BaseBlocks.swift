@@ -95,9 +95,9 @@ final class BaseBlocks {
 
     func insert(_ cid: CID) throws { try table.insert(SpillKey(cid.multihashKey32), 0) }
 
-    func contains(_ cid: CID) throws -> Bool {
-        try table.lookup(SpillKey(cid.multihashKey32)) != nil
-    }
+    func contains(_ cid: CID) throws -> Bool { try contains(key: cid.multihashKey32) }
+
+    func contains(key: Key32) throws -> Bool { try table.lookup(SpillKey(key)) != nil }
 
     /// Adds concatenated keys, which may be split anywhere between calls.
     func add(_ bytes: [UInt8]) throws {

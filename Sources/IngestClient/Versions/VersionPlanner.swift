@@ -60,6 +60,8 @@ final class VersionPlanner: BlockSink {
     var lookUp: (([CID]) async throws -> Void)?
     /// The blocks of the upload that this one continues. Its leaves are omitted.
     var inherited: BaseBlocks?
+    /// Receives those of the inherited blocks that the source has and the base lacks.
+    var neededInherited: BaseBlocks?
     /// Also receives each block of the partial CAR. Requires an exhaustive `base`.
     var newBlocks: (any BlockSink)?
 
@@ -225,8 +227,11 @@ final class VersionPlanner: BlockSink {
 
     /// Whether this is the first mention of a block that the base is not known to have.
     private func isUnplanned(_ cid: CID) throws -> Bool {
-        try !cid.isIdentity && !base.contains(cid)
-            && planned.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
+        guard try !cid.isIdentity && !base.contains(cid) else { return false }
+        if let neededInherited, try inherited?.contains(cid) == true {
+            try neededInherited.insert(cid)
+        }
+        return try planned.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
     }
 
     /// - Returns: Whether the block has become a candidate.

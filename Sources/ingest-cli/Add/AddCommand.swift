@@ -196,7 +196,7 @@ struct AddCommand: AsyncParsableCommand {
         let target = try await targetDataset(parameters, context)
         let (uploads, batch) = try await makeUploads(
             inputs, ignoring: rules,
-            target.recordingCIDOptions(in: parameters), target, context)
+            target.completing(parameters), target, context)
         let queue = UploadQueue(
             uploads: uploads, jobs: jobs, isConditional: pinFlags.ifVersion != nil, style: style,
             replicaWarning: ReplicaWarning(client: client, pin: parameters.pin),

@@ -195,13 +195,16 @@ final class ProgressBar: ProgressDisplay {
     private static func text(_ transfers: [Transfer]) -> ProgressText {
         var text = ProgressText(passedByteCount: 0, storedByteCount: 0, totalByteCount: 0, rate: 0)
         for transfer in transfers {
-            text.passedByteCount += transfer.meter.byteCount
-            text.storedByteCount += transfer.meter.storedByteCount
+            let preceding = transfer.meter.precedingByteCount
+            text.passedByteCount += preceding + transfer.meter.byteCount
+            text.storedByteCount += preceding + transfer.meter.storedByteCount
             text.phase = transfer.meter.phase
             text.shardCount += transfer.meter.shardCount
             // One of unknown length makes the sum unknown.
             text.totalByteCount = text.totalByteCount.flatMap { sum in
-                (transfer.totalByteCount ?? transfer.meter.plausibleTotalByteCount).map { sum + $0 }
+                (transfer.totalByteCount ?? transfer.meter.plausibleTotalByteCount).map {
+                    sum + preceding + $0
+                }
             }
         }
         return text
