@@ -61,11 +61,10 @@ final class ShardSalvage {
             let holders = state.holders(ofLayer: layer).compactMap(state.salvageableHolder)
             guard !lost.isEmpty, !holders.isEmpty else { return nil }
             let files = lost.map { ($0.description.cid, ShardHoldings(of: $0, in: state)) }
-            let target = Target(
+            return Target(
                 layer: layer, shards: Dictionary(uniqueKeysWithValues: files),
                 hasEnoughFiles: lost.allSatisfy { state.hasEnoughFiles(toRestore: $0) },
                 gainsFromPartialCopy: holders.contains { gains($0, in: state) })
-            return target.gainsFromPartialCopy || target.hasEnoughFiles ? target : nil
         }
     }
 
@@ -89,13 +88,22 @@ final class ShardSalvage {
     /// - Throws: Also after a switch, if a holder did not respond.
     func run() async throws -> Bool {
         let isDone = try await RewriteDriver.run(in: peer) { driver in
-            if !target.gainsFromPartialCopy, try await !isRepairLikely() { return }
+            if !target.gainsFromPartialCopy, try await !canCopyEveryBlock() { return }
             try await copyBlocks(with: driver)
             if let writer { try await switchLayer(to: try await writer.seal(), with: driver) }
         }
         if let interruption { throw interruption }
         if remnants.isInterrupted { throw Interrupted() }
         return isDone
+    }
+
+    /// An index supplies the nodes, even of a shard that has no file left.
+    private func canCopyEveryBlock() async throws -> Bool {
+        try await forEachBlock(skipsUnreadable: false) { block, bytes, _ in
+            if bytes == nil, try await remnants.availability(of: block) != .readable {
+                throw WalkEnded()
+            }
+        }
     }
 
     private func holders() async throws -> [LayerHolder] {
