@@ -14,6 +14,7 @@
 #include <sys/prctl.h>
 #include <sys/statfs.h>
 #include <sys/uio.h>
+#include <sys/sysmacros.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -45,6 +46,36 @@ const void *cshims_memmem(
 int cshims_fallocate(int descriptor, off_t offset, off_t count)
 {
     return fallocate(descriptor, 0, offset, count) == 0 ? 0 : errno;
+}
+
+int cshims_fresh_status(int directory, const char *path, struct stat *status, int flags)
+{
+    struct statx found;
+    int fresh = flags | AT_STATX_FORCE_SYNC | AT_NO_AUTOMOUNT;
+    if (statx(directory, path, fresh, STATX_BASIC_STATS, &found) != 0) {
+        // Kernels before 4.11 lack the call, and some container runtimes forbid it.
+        int is_unsupported = errno == ENOSYS || errno == EINVAL || errno == EPERM;
+        return is_unsupported ? fstatat(directory, path, status, flags) : -1;
+    }
+    *status = (struct stat){
+        .st_dev = makedev(found.stx_dev_major, found.stx_dev_minor),
+        .st_ino = found.stx_ino,
+        .st_mode = found.stx_mode,
+        .st_nlink = found.stx_nlink,
+        .st_uid = found.stx_uid,
+        .st_gid = found.stx_gid,
+        .st_size = (off_t)found.stx_size,
+        .st_blocks = (blkcnt_t)found.stx_blocks,
+        .st_mtim = {found.stx_mtime.tv_sec, found.stx_mtime.tv_nsec},
+        .st_ctim = {found.stx_ctime.tv_sec, found.stx_ctime.tv_nsec},
+    };
+    return 0;
+}
+
+int cshims_is_on_btrfs(int descriptor)
+{
+    struct statfs volume;
+    return fstatfs(descriptor, &volume) == 0 && (uint32_t)volume.f_type == BTRFS_SUPER_MAGIC;
 }
 
 int cshims_sync_file_system(int descriptor)

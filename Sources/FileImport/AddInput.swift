@@ -28,6 +28,8 @@ package struct AddInput: Sendable {
     package var preservesMtime = false
     /// A single hard disk is fastest if a large file is read by one call at a time.
     package var readsLargeFilesSerially = false
+    /// Only an estimate may use the attribute cache of a network file system.
+    var needsFreshStatus = true
     /// Overlaps file calls even if they are fast.
     var alwaysOverlapsCalls = false
     var clientDirectories = ClientDirectory.all

@@ -118,9 +118,12 @@ struct EntryLookup: Sendable {
     }
 
     private func loadStatus(_ name: [UInt8], in directory: Directory) throws -> FileStatus? {
-        let own = try latency.measure { try directory.loadStatus(name) }
+        let own = try latency.measure {
+            try directory.loadStatus(name, isFresh: input.needsFreshStatus)
+        }
         guard own?.kind == .symbolicLink, input.followsSymlinks else { return own }
-        guard let target = try directory.loadStatus(name, followingLinks: true) else {
+        guard let target = try directory.loadStatus(name, followingLinks: true, isFresh: true)
+        else {
             throw BrokenLink(location: directory.location(of: name))
         }
         return target

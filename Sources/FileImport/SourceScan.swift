@@ -39,6 +39,8 @@ package struct SourceScan {
     package mutating func measure(_ input: AddInput, upTo limit: Int = .max) async throws
         -> SourceSize
     {
+        var input = input
+        input.needsFreshStatus = false
         var (contentByteCount, entryCount) = (0, 0)
         var total: Int { contentByteCount + entryCount * Self.entryByteCount }
         for walk in input.walks() {

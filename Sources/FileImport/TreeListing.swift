@@ -102,7 +102,9 @@ final class TreeListing {
     /// The argument itself, which no rule leaves out.
     private func start() throws -> Entry {
         let (argument, follows) = (tree.argument, followsLinks(in: nil))
-        guard let status = try Directory.current.loadStatus(argument.bytes, followingLinks: follows)
+        guard
+            let status = try Directory.current.loadStatus(
+                argument.bytes, followingLinks: follows, isFresh: true)
         else { throw SourceError("\(argument): no such file or directory") }
         let finding = try lookup.describe(
             argument.bytes, in: .current, status, follows: follows, isEarly: false)
@@ -167,7 +169,11 @@ final class TreeListing {
                 ?? lookup.list(name, in: parent?.directory ?? .current, follows: follows)
             if follows { try rejectCycle(listing.directory, status) }
             let entered = WalkedDirectory(listing, status: status, path: path.components)
-            if parent != nil, isNew(listing.status) { noteChange(of: entered) }
+            if listing.directory.isOmittedSubvolume(listing.status) {
+                omissions.warnings.omittedSubvolumes.add(shown)
+            } else if parent != nil, isNew(listing.status) {
+                noteChange(of: entered)
+            }
             directories.append(entered)
             return Entry(path: path, kind: .directory, status: status, parent: parent, name: name)
         case .special, .ignored, .hidden, .clientDirectory, .missing: return nil

@@ -1,3 +1,4 @@
+import CShims
 import Glibc
 
 /// An open directory whose entries are reached by name, as bytes: names need not be UTF-8, and a
@@ -29,14 +30,21 @@ package final class Directory: Sendable {
 
     /// Status of an entry; `nil` if there is none.
     ///
-    /// - Parameter followingLinks: Describe the target of a symbolic link instead of the link.
+    /// - Parameters:
+    ///   - followingLinks: Describe the target of a symbolic link instead of the link.
+    ///   - isFresh: Bypasses the attribute cache of a network file system, as opening the file
+    ///     would. A status that replaces a read needs this.
     package func loadStatus(
-        _ name: [UInt8], followingLinks: Bool = false
+        _ name: [UInt8], followingLinks: Bool = false, isFresh: Bool = false
     ) throws(IOError) -> FileStatus? {
         var status = stat()
         let flags = followingLinks ? 0 : AT_SYMLINK_NOFOLLOW
         let result = DiskSeam.call(.lookUp, file.path) {
-            withPath(name) { fstatat(file.number, $0, &status, flags) }
+            withPath(name) {
+                isFresh
+                    ? cshims_fresh_status(file.number, $0, &status, flags)
+                    : fstatat(file.number, $0, &status, flags)
+            }
         }
         guard result == 0 else {
             let error = IOError.current("examine", display(name))
@@ -44,6 +52,11 @@ package final class Directory: Sendable {
             throw error
         }
         return FileStatus(status)
+    }
+
+    /// Whether this is the empty directory that a Btrfs snapshot has in place of a nested subvolume.
+    package func isOmittedSubvolume(_ status: FileStatus) -> Bool {
+        status.inode == 2 && cshims_is_on_btrfs(file.number) != 0
     }
 
     /// Opens a file for reading.

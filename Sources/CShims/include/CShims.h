@@ -2,11 +2,18 @@
 #pragma once
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/stat.h>
 #include <sys/types.h>
 
 /// Flags for open(2) that the Glibc module does not show.
 int cshims_o_direct(void);
 int cshims_o_tmpfile(void);
+
+/// Like fstatat(2), but a network file system asks its server instead of its attribute cache.
+int cshims_fresh_status(int directory, const char *path, struct stat *status, int flags);
+
+/// Whether a descriptor belongs to a Btrfs file system.
+int cshims_is_on_btrfs(int descriptor);
 
 /// memmem(3): first occurrence of `needle` in `haystack`, or NULL.
 const void *cshims_memmem(

@@ -41,6 +41,8 @@ enum ListedItem: Sendable {
     case vanished(name: [UInt8])
     /// It changed before it was listed, so an entry may have moved to one that was listed earlier.
     case changedDirectory(name: [UInt8])
+    /// The empty directory that a Btrfs snapshot has in place of a nested subvolume.
+    case omittedSubvolume(name: [UInt8])
 }
 
 /// What identifies one body of an object.

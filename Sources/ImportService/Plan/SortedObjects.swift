@@ -60,6 +60,9 @@ final class SortedObjects {
         case .vanished(let name):
             report.warned.add(
                 path: shown(name), reason: "it was removed or renamed during the listing")
+        case .omittedSubvolume(let name):
+            let path = shown(name)
+            warnings.omittedSubvolumes.add(path)
         case .changedDirectory(let name):
             report.warned.add(
                 path: shown(name),

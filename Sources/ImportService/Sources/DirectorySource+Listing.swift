@@ -73,9 +73,11 @@ extension DirectorySource {
             return try await run { [self] in
                 guard case .examine(let names, let listing) = job else {
                     let listing = try Listing(openDirectory(at: path), at: path)
-                    let isChanged =
-                        try !path.isEmpty
-                        && listing.directory.file.loadStatus().hasChanged(since: start)
+                    let status = try listing.directory.file.loadStatus()
+                    if listing.directory.isOmittedSubvolume(status) {
+                        return Findings(items: [.omittedSubvolume(name: path)])
+                    }
+                    let isChanged = !path.isEmpty && status.hasChanged(since: start)
                     return Findings(
                         items: isChanged ? [.changedDirectory(name: path)] : [],
                         jobs: Self.jobs(examining: listing.names, in: listing))
@@ -91,7 +93,7 @@ extension DirectorySource {
         var findings = Findings()
         var missing: [[UInt8]] = []
         for name in names {
-            guard let status = try listing.directory.loadStatus(name) else {
+            guard let status = try listing.directory.loadStatus(name, isFresh: true) else {
                 missing.append(name)
                 continue
             }

@@ -176,7 +176,9 @@ final class DirectorySource: SourceReader {
     }
 
     func examineRoot() throws -> ListedItem? {
-        try parent.loadStatus(name).flatMap { try examine(name, $0, in: parent, at: []) }
+        try parent.loadStatus(name, isFresh: true).flatMap {
+            try examine(name, $0, in: parent, at: [])
+        }
     }
 
     func openDirectory(at path: [UInt8]) throws -> Directory {

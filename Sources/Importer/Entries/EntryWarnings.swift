@@ -17,6 +17,7 @@ package struct EntryWarnings: Equatable, Sendable {
     }
 
     package var outwardLinks = Tally()
+    package var omittedSubvolumes = Tally()
     private var modelessFiles = Tally()
 
     package init() {}
@@ -44,6 +45,10 @@ package struct EntryWarnings: Equatable, Sendable {
                 "is a symlink that points", "are symlinks that point",
                 " outside the tree, and targets are not stored; for a directory, "
                     + "--dereference-symlinks stores them"),
+            omittedSubvolumes.message(
+                "is a nested Btrfs subvolume", "are nested Btrfs subvolumes",
+                ", whose files are not in the snapshot and were not stored; take a snapshot of each"
+            ),
             modelessFiles.message(
                 "has", "have",
                 " mode 000, which UnixFS cannot store; such files are restored with the default mode"

@@ -78,7 +78,10 @@ struct TreeComparison: Sendable {
     func compare(_ entry: TreeTraversal.Entry, isListed: Bool, in parent: CopyDirectory)
         async throws
     {
-        guard let local = try await streams.onDisk({ try parent.directory.loadStatus(entry.name) })
+        guard
+            let local = try await streams.onDisk({
+                try parent.directory.loadStatus(entry.name, isFresh: true)
+            })
         else { return try await handler.differs(entry, nil, local: nil, in: parent) }
         guard isListed else { return try await handler.collides(entry, in: parent) }
         let link = entry.link

@@ -205,7 +205,8 @@ final class TreeRestorer: Sendable {
         if let mtime = item.node.mtime {
             try omissions.settingAttributes(of: path) { try parent.setModified(mtime, of: name) }
         }
-        if let records = traversal.records, let status = try parent.loadStatus(name) {
+        if let records = traversal.records, let status = try parent.loadStatus(name, isFresh: true)
+        {
             records.stampLater(path, item, status)
         }
         tally.add(item)
