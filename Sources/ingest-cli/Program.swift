@@ -59,6 +59,9 @@ enum Program {
                     try Console.shared.printLines(Array("\(HelpText(message))\n".utf8))
                 }
             }
+            if let advice = CommandSuggestion.message(for: arguments, of: IngestCommand.self) {
+                return finish(CommandOutcome(.local, advice))
+            }
             Console.shared.printError(message, isMultiline: true)
             return ExitCode.local.rawValue
         }

@@ -13,23 +13,34 @@ extension StatusCommand {
             let line = (file.path.isEmpty ? "." : file.path) + (file.type == "directory" ? "/" : "")
             try Console.shared.printLine(service.isJSON ? JSONBody.encode(file) : Array(line.utf8))
         }
+        let forEachFile: (_ onlyLost: Bool, (UnavailableFile) throws -> Void) async throws -> Void
         if let draft {
             let dataset = DatasetAddress(argument.description, owner: rootOptions.owner)
-            try await client.forEachUnavailableFile(
-                inDraft: draft, of: dataset, without: failed, onlyLost: lost, show)
+            forEachFile = {
+                try await client.forEachUnavailableFile(
+                    inDraft: draft, of: dataset, without: failed, onlyLost: $0, $1)
+            }
         } else {
             let path = try await ContentPath(argument) {
                 let found = try await client.resolvePath($0, owner: rootOptions.owner)
                 DraftNotice.show(found.drafts, of: found.name, advice: "check them with --draft")
                 return found
             }
-            try await client.forEachUnavailableFile(
-                in: path.root, path: path.names, without: failed, onlyLost: lost, show)
+            forEachFile = {
+                try await client.forEachUnavailableFile(
+                    in: path.root, path: path.names, without: failed, onlyLost: $0, $1)
+            }
         }
+        try await forEachFile(lost, show)
         let subject = draft.map { "draft \($0) of \(argument)" } ?? "\(argument)"
         if lost {
             guard count > 0 else {
-                return Console.shared.printError("no file of \(subject) is lost")
+                Console.shared.printError("no file of \(subject) is lost")
+                try await forEachFile(false) { _ in count += 1 }
+                guard count > 0 else { return }
+                return Console.shared.warn(
+                    "\(count.counting("path")) cannot be read until failed disks or servers return; "
+                        + "list them with --files")
             }
             throw CommandOutcome(.partial, "\(subject) has lost \(count.counting("path"))")
         }

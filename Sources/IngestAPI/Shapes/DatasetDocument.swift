@@ -92,6 +92,13 @@ package struct RedundancyDocument: Equatable, Sendable, Codable, CustomStringCon
         self.replicasMax = replicasMax
     }
 
+    /// `erasure code 4+2` or `2 replicas`.
+    package var phrase: String {
+        if let erasure { return "erasure code \(erasure)" }
+        if replicasMax ?? 0 < 0 { return "a replica on every peer" }
+        return replicasMax == 1 ? "1 replica" : "\(description) replicas"
+    }
+
     /// `4+2`, `2`, `2-3` or `all`.
     package var description: String {
         guard let replicasMin, let replicasMax else { return erasure ?? "-" }
@@ -111,6 +118,13 @@ package struct ToleratedFailures: Equatable, Sendable, Codable, CustomStringConv
         self.hosts = hosts
         self.zones = zones
         self.disks = disks
+    }
+
+    /// `1 server or 2 disks`, or `no failure`.
+    package var phrase: String {
+        let parts = [(zones, "zone"), (hosts, "server"), (disks ?? 0, "disk")].filter { $0.0 > 0 }
+        return parts.isEmpty
+            ? "no failure" : parts.map { $0.counting($1) }.joined(separator: " or ")
     }
 
     package var description: String {

@@ -212,7 +212,8 @@ struct NameTaken: Error, CustomStringConvertible {
     let path: String
 
     var description: String {
-        "\(path) already exists; remove it or choose another destination with -o"
+        "\(path) already exists; replace what differs with --update, remove it, or choose another "
+            + "destination with -o"
     }
 }
 

@@ -1,17 +1,27 @@
+import FileImport
 import Multiformats
 import PosixIO
+import Synchronization
 
 /// Decides whether an error stops a download, and lists the entries that it continued without.
 package final class OmissionLog: Sendable {
     private let keepsGoing: Bool
     private let log = PathLog()
+    /// Locked, because entries are saved concurrently.
+    private let firstUnreadable = Mutex<RawPath?>(nil)
 
     init(keepsGoing: Bool) { self.keepsGoing = keepsGoing }
 
     var isEmpty: Bool { log.isEmpty }
 
+    /// The entry whose unreadable block has stopped the download.
+    package var unreadablePath: RawPath? { firstUnreadable.withLock(\.self) }
+
     /// - Throws: `error`, unless it concerns one entry and the download continues without it.
     func omit(_ path: [[UInt8]], after error: any Error) throws {
+        if !keepsGoing, BlockFault(error) != nil {
+            firstUnreadable.withLock { $0 = $0 ?? RawPath(names: path) }
+        }
         guard keepsGoing, let omitted = OmittedPath(path, after: error) else { throw error }
         try add(path, omitted.reason, detail: omitted.detail)
     }

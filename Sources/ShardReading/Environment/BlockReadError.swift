@@ -49,7 +49,9 @@ package struct BlockUnavailable: Error, CustomStringConvertible {
                     + "fragments are reachable"
             } ?? "no reachable peer has an intact replica of block \(block)"
         guard !unreachable.isEmpty else { return cause }
-        return cause + "; unreachable peers: " + owners.describe(unreachable)
+        let subject =
+            owners.areDisks(unreachable) ? "unreachable disks, by peer" : "unreachable peers"
+        return cause + "; \(subject): " + owners.describe(unreachable)
     }
 }
 

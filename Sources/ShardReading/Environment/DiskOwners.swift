@@ -15,6 +15,8 @@ struct DiskOwners: Sendable {
         for disk in disks { owners[disk] = peer }
     }
 
+    func areDisks(_ holders: [PeerID]) -> Bool { holders.allSatisfy { owners[$0] != nil } }
+
     /// Lists holders by peer, such as `PEER1, PEER2 (disks DISK1, DISK2)`.
     func describe(_ holders: [PeerID]) -> String {
         let groups = Dictionary(grouping: holders) { owners[$0] ?? $0 }

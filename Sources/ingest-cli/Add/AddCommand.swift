@@ -40,7 +40,7 @@ struct AddCommand: AsyncParsableCommand {
             a full upload. With --name, the default base is the newest version of that name.
 
             Examples:
-              ingest-cli add --name photos --rmin 2 --rmax 2 ./photos
+              ingest-cli add --name photos --copies 2 ./photos
               ingest-cli add --name photos --message 'Add 2026' --if-version 1 ./photos
               tar -c logs | ingest-cli add -Q --expire-in 30d -
               ingest-cli add --name db --stdin-from-command -- pg_dump db
@@ -160,7 +160,8 @@ struct AddCommand: AsyncParsableCommand {
     private var format: SourceFlags.Format { sourceFlags.format }
 
     private var style: AddOutputStyle {
-        service.isJSON ? .json : quieter ? .rootOnly : quiet ? .quiet : .full
+        if service.isJSON { return .json }
+        return quieter ? .rootOnly : quiet ? .quiet : .usual(isVerbose: transferFlags.verbose)
     }
 
     // MARK: Adding
@@ -199,6 +200,7 @@ struct AddCommand: AsyncParsableCommand {
             target.completing(parameters), target, context)
         let queue = UploadQueue(
             uploads: uploads, jobs: jobs, isConditional: pinFlags.ifVersion != nil, style: style,
+            client: client,
             replicaWarning: ReplicaWarning(client: client, pin: parameters.pin),
             datasetWarnings: DatasetWarnings(
                 client: client, name: parameters.pin.name, entry: target.entry))
@@ -210,7 +212,11 @@ struct AddCommand: AsyncParsableCommand {
             throw error
         }
         batch?.forget(notify: Console.notify)
-        if format != .car { reportProfile(parameters) }
+        if format != .car, style == .full { reportProfile(parameters) }
+        if style.isSummary, parameters.pin.name.isEmpty {
+            try Console.shared.printLine(
+                "no dataset was named (--name), so find it with: ingest-cli pin ls")
+        }
         return isPartial
     }
 

@@ -4,7 +4,7 @@ import IngestClient
 import Multiformats
 
 /// Which lines an add prints.
-enum AddOutputStyle {
+enum AddOutputStyle: Equatable {
     /// `added CID path` for every entry.
     case full
     /// CIDs of all entries.
@@ -13,10 +13,36 @@ enum AddOutputStyle {
     case rootOnly
     /// One JSON object an entry.
     case json
+    /// For a terminal: the version, its size and its protection.
+    case summary(listsEntries: Bool)
+
+    /// The style without `-q`, `-Q` and JSON. A pipe or a file gets every entry.
+    static func usual(isVerbose: Bool) -> AddOutputStyle {
+        Console.shared.outputIsTerminal ? .summary(listsEntries: isVerbose) : .full
+    }
+
+    var isSummary: Bool { if case .summary = self { true } else { false } }
+
+    /// - Parameter source: Tells the uploads of one command apart.
+    static func printSummary(
+        _ outcome: SourceUpload.Outcome, of source: String?, took duration: Duration,
+        _ client: ServiceClient
+    ) async throws {
+        let root = outcome.root.cid.description
+        let version = outcome.dataset.map { "\($0.name)@\($0.version)" }
+        try Console.shared.printLine(
+            [version, root, source].compactMap(\.self).joined(separator: " "))
+        if outcome.dataset?.created == false {
+            try Console.shared.printLine("no change, so no version was created")
+        }
+        for other in outcome.otherRoots { try Console.shared.printLine("also stored \(other)") }
+        try await TransferSummary.print(outcome, root: root, took: duration, client)
+    }
 
     /// Prints an entry below the root, unless only the root is wanted.
     func printEntry(_ entry: ImportedEntry) throws {
-        if self != .rootOnly { try Console.shared.printLines(line(entry)) }
+        guard self != .rootOnly, self != .summary(listsEntries: false) else { return }
+        try Console.shared.printLines(line(entry))
     }
 
     /// Prints the root of an upload, how it differs from its base, and its version.
@@ -63,7 +89,7 @@ enum AddOutputStyle {
     func line(_ entry: ImportedEntry) -> [UInt8] {
         var line: [UInt8] = []
         switch self {
-        case .full:
+        case .full, .summary:
             line +=
                 Array("added \(entry.cid) ".utf8) + Console.shared.shown(entry.path)
                 + [UInt8(ascii: "\n")]

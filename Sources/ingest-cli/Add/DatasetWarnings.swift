@@ -25,7 +25,7 @@ struct DatasetWarnings {
         do {
             for version in added where version.created {
                 let stored = try await client.catalogVersion(
-                    "\(version.version)", of: DatasetAddress(name))
+                    "\(version.version)", of: DatasetAddress(version.name))
                 if let text = Self.message(for: stored, after: previous) {
                     Console.shared.warn(text)
                 }

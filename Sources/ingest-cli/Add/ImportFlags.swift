@@ -165,17 +165,7 @@ struct StorageFlags: ParsableArguments {
     )
     var shardSize: String?
 
-    @Option(
-        name: [.customLong("rmin"), .customLong("replication-min")],
-        parsing: .unconditional,
-        help: "Minimum number of replicas for the upload to succeed; -1 for every peer.")
-    var replicationMin: Int?
-
-    @Option(
-        name: [.customLong("rmax"), .customLong("replication-max")],
-        parsing: .unconditional,
-        help: "Target number of replicas; -1 for every peer.")
-    var replicationMax: Int?
+    @OptionGroup var replicas: ReplicaFlags
 
     @Option(
         help: ArgumentHelp(
@@ -196,8 +186,8 @@ struct StorageFlags: ParsableArguments {
         let shardByteCount = try shardSize.map { try FlagValue.size($0, flag: "--shard-size") }
         return [QueryItem](given: [
             ("shard-size", shardByteCount.map(String.init)),
-            ("replication-min", replicationMin.map(String.init)),
-            ("replication-max", replicationMax.map(String.init)),
+            ("replication-min", replicas.minimum.map(String.init)),
+            ("replication-max", replicas.maximum.map(String.init)),
             ("erasure", erasure),
             ("erasure-min", erasureMin.map(String.init)),
             ("user-allocations", allocations),

@@ -17,7 +17,7 @@ struct SourceFlags: ParsableArguments {
     var hidden = false
 
     @Option(
-        name: .long, parsing: .singleValue,
+        name: [.long, .customLong("exclude")], parsing: .singleValue,
         help: "Skip entries that match this .gitignore pattern. Repeatable.")
     var ignore: [RawArgument] = []
 

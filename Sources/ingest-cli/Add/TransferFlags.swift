@@ -31,6 +31,9 @@ struct TransferFlags: ParsableArguments {
     @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
     var progress: Bool?
 
+    @Flag(name: .shortAndLong, help: "List every entry on a terminal too, as in a pipe or a file.")
+    var verbose = false
+
     func validate() throws {
         if let streams, !(1...64).contains(streams) {
             throw ValidationError("--streams must be between 1 and 64")

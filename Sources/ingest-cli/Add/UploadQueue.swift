@@ -12,10 +12,13 @@ struct UploadQueue {
     /// The others wait for the first upload, because it has a condition that applies to all.
     let isConditional: Bool
     let style: AddOutputStyle
+    let client: ServiceClient
     let replicaWarning: ReplicaWarning
     let datasetWarnings: DatasetWarnings
 
-    private typealias Ended = (index: Int, result: Result<SourceUpload.Outcome, any Error>)
+    private typealias Ended = (
+        index: Int, result: Result<SourceUpload.Outcome, any Error>, took: Duration
+    )
 
     /// - Parameter report: Tells what was left out; whether that makes the add partial.
     /// - Returns: Whether one was partial.
@@ -35,11 +38,18 @@ struct UploadQueue {
                     begin(next, in: &group)
                     runningCount += 1
                 }
-                guard let (index, result) = try await group.next() else { break }
+                guard let (index, result, duration) = try await group.next() else { break }
                 (runningCount, limit) = (runningCount - 1, jobs)
                 switch result {
                 case .success(let outcome):
-                    try roots.add(outcome, at: index)
+                    if style.isSummary {
+                        let source =
+                            uploads.count > 1 ? "\(RawPath(bytes: outcome.root.path))" : nil
+                        try await AddOutputStyle.printSummary(
+                            outcome, of: source, took: duration, client)
+                    } else {
+                        try roots.add(outcome, at: index)
+                    }
                     added.append(outcome.root.cid)
                     SourceFlags.warnIfEmpty(uploads[index].input)
                     if let version = outcome.dataset { versions.append(version) }
@@ -67,13 +77,14 @@ struct UploadQueue {
     private func begin(_ index: Int, in group: inout ThrowingTaskGroup<Ended, any Error>) {
         let upload = uploads[index]
         group.addTask {
+            let start = ContinuousClock.now
             let result: Result<SourceUpload.Outcome, any Error>
             do {
                 result = .success(try await upload.run())
             } catch {
                 result = .failure(error)
             }
-            return (index, result)
+            return (index, result, .now - start)
         }
     }
 }

@@ -119,7 +119,8 @@ struct PutCommand: AsyncParsableCommand {
     }
 
     private var style: AddOutputStyle {
-        edit.quieter || quiet || edit.dryRun ? .rootOnly : service.isJSON ? .json : .full
+        edit.quieter || quiet || edit.dryRun
+            ? .rootOnly : service.isJSON ? .json : .usual(isVerbose: transferFlags.verbose)
     }
 
     private func makeContext(_ client: ServiceClient) throws -> UploadContext {
@@ -133,11 +134,14 @@ struct PutCommand: AsyncParsableCommand {
 
     private func upload(_ put: DatasetPut, _ client: ServiceClient) async throws -> [WalkOmissions]
     {
+        let start = ContinuousClock.now
         let (outcome, result) = try await put.run()
         if !outcome.root.path.isEmpty { try style.printEntry(outcome.root) }
         try edit.print(result, service)
         try Console.shared.flush()
-        if style == .full {
+        if style.isSummary {
+            try await TransferSummary.print(outcome, root: result.root, took: .now - start, client)
+        } else if style == .full {
             for line in AddOutputStyle.lines(outcome.compression) {
                 Console.shared.printError(line)
             }

@@ -156,6 +156,7 @@ struct GetCommand: AsyncParsableCommand {
         _ download: Download, to destination: Destination, _ named: NamedSelection,
         _ omissions: OmissionReport?
     ) async throws {
+        let start = ContinuousClock.now
         var deletedCount: Int?
         do {
             if updating.dryRun {
@@ -173,6 +174,13 @@ struct GetCommand: AsyncParsableCommand {
             }
         } catch {
             try download.omissions.replay { try omissions?.add($0) }
+            if let path = download.omissions.unreadablePath, BlockFault(error) != nil {
+                let outcome = CommandOutcome(error)
+                throw CommandOutcome(
+                    outcome.code,
+                    "cannot read \(path): \(outcome.message ?? ""); ingest-cli health names the failed "
+                        + "disks and servers, and --keep-going saves the readable files")
+            }
             guard keepGoing, BlockFault(error) != nil else { throw error }
             let cause = CommandOutcome(error).message ?? "\(error)"
             throw CommandOutcome(.partial, "\(content) was not saved: \(cause)")
@@ -181,7 +189,8 @@ struct GetCommand: AsyncParsableCommand {
         if updating.dryRun { return }
         try report(
             download.item.cid, download.savedPath(destination), files: download.fileCount,
-            bytes: download.byteCount, deleted: updating.update ? deletedCount ?? 0 : nil, omissions
+            bytes: download.byteCount, since: start,
+            deleted: updating.update ? deletedCount ?? 0 : nil, omissions
         )
     }
 
@@ -200,18 +209,27 @@ struct GetCommand: AsyncParsableCommand {
             return try await export.stream { try Console.shared.print($0) }
         }
         let destination = try Destination(output, defaultName: path.lastName + Array(".car".utf8))
+        let start = ContinuousClock.now
         let byteCount = try await export.save(to: destination, resumes: resume)
-        try report(cid, destination.path, files: 1, bytes: byteCount)
+        try report(cid, destination.path, files: 1, bytes: byteCount, since: start)
     }
 
     private func report(
-        _ cid: CID, _ path: RawArgument, files: Int, bytes: Int, deleted: Int? = nil,
+        _ cid: CID, _ path: RawArgument, files: Int, bytes: Int,
+        since start: ContinuousClock.Instant, deleted: Int? = nil,
         _ omissions: OmissionReport? = nil
     ) throws {
         struct Saved: Encodable {
             var cid, path: String
             var files, bytes: Int
             var deleted: Int?
+        }
+        if Console.shared.errorIsTerminal, !service.isJSON {
+            return Console.shared.printError(
+                "\(deleted == nil ? "saved" : "updated") \(path): "
+                    + TransferSummary.size(fileCount: files, byteCount: bytes)
+                    + " in \(TransferSummary.text(of: .now - start))"
+                    + (deleted.map { "; \($0.grouped("path")) deleted" } ?? ""))
         }
         guard service.isJSON else {
             guard let deleted else { return Console.shared.printError("saved \(path)") }

@@ -12,7 +12,7 @@ struct SelectionFlags: ParsableArguments {
     var include: [RawArgument] = []
 
     @Option(
-        parsing: .singleValue,
+        name: [.long, .customLong("ignore")], parsing: .singleValue,
         help: ArgumentHelp(
             "Skip entries that match this pattern, and what is below them. Repeatable.",
             valueName: "pattern"))

@@ -51,7 +51,7 @@ struct ImportCommand: AsyncParsableCommand {
     var nameEncoding: String?
 
     @Option(
-        parsing: .singleValue,
+        name: [.long, .customLong("exclude")], parsing: .singleValue,
         help:
             "Skip entries that match this .gitignore pattern, and keep them with --delete. Repeatable."
     )

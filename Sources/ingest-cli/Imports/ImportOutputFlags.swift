@@ -33,6 +33,9 @@ struct ImportOutputFlags: ParsableArguments {
         Self.name(job.failures, of: job.failed, as: "cannot import")
         if job.state == .done, let root = job.root {
             try service.report(job, as: quieter ? root : Self.summary(of: job))
+            if Console.shared.outputIsTerminal, !quieter, !service.isJSON {
+                try await Self.printStored(by: job, client)
+            }
             await DraftNotice.warnWriter(of: DatasetAddress(job.dataset, owner: job.owner), client)
         } else if service.isJSON {
             try Console.shared.printLine(JSONBody.encode(job))
@@ -110,6 +113,16 @@ struct ImportOutputFlags: ParsableArguments {
             }
         }
         return job
+    }
+
+    private static func printStored(by job: ImportDocument, _ client: ServiceClient) async throws {
+        guard let stored = await TransferSummary.describe(job.root, client) else { return }
+        let size = TransferSummary.size(
+            fileCount: stored.files.map { Int(clamping: $0) },
+            byteCount: Int(clamping: stored.logicalBytes))
+        let duration = Duration.seconds(max(1, job.updated.seconds - job.created.seconds))
+        try Console.shared.printLine("\(size); imported in \(TransferSummary.text(of: duration))")
+        try Console.shared.printLine(TransferSummary.protection(of: stored))
     }
 
     private static func summary(of job: ImportDocument) -> String {

@@ -3,19 +3,11 @@ import IngestAPI
 
 /// The options that both `pin update` and `dataset set` change.
 struct PolicyFlags: ParsableArguments {
-    @Option(
-        name: [.customLong("rmin"), .customLong("replication-min")], parsing: .unconditional,
-        help: "Minimum number of replicas; -1 for one on every peer.")
-    var replicationMin: Int?
-
-    @Option(
-        name: [.customLong("rmax"), .customLong("replication-max")], parsing: .unconditional,
-        help: "Target number of replicas; -1 for one on every peer.")
-    var replicationMax: Int?
+    @OptionGroup var replicas: ReplicaFlags
 
     @Option(
         help: ArgumentHelp(
-            "Convert to K data and M parity fragments, e.g. 4+2. --rmin and --rmax convert "
+            "Convert to K data and M parity fragments, e.g. 4+2. --copies converts "
                 + "back to replicas.", valueName: "K+M"))
     var erasure: String?
 
@@ -32,7 +24,7 @@ struct PolicyFlags: ParsableArguments {
     var unsetMetadata: [String] = []
 
     func validate() throws {
-        guard replicationMin != 0, replicationMax != 0 else {
+        guard replicas.minimum != 0, replicas.maximum != 0 else {
             throw ValidationError("A pin needs at least one replica; use `pin rm` to remove it.")
         }
     }
@@ -40,8 +32,8 @@ struct PolicyFlags: ParsableArguments {
     func queryItems() throws -> [QueryItem] {
         var items = [QueryItem](nonEmpty: [
             "erasure": erasure, "user-allocations": allocations,
-            "replication-min": replicationMin?.description,
-            "replication-max": replicationMax?.description,
+            "replication-min": replicas.minimum?.description,
+            "replication-max": replicas.maximum?.description,
         ])
         for entry in metadata {
             let parts = entry.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)

@@ -1,5 +1,6 @@
 import ArgumentParser
 import FileImport
+import Glibc
 import IngestAPI
 import IngestClient
 import Multiformats
@@ -46,7 +47,7 @@ struct DiffCommand: AsyncParsableCommand {
     var hidden = false
 
     @Option(
-        name: .long, parsing: .singleValue,
+        name: [.long, .customLong("exclude")], parsing: .singleValue,
         help: "With --local, skip entries that match this .gitignore pattern. Repeatable.")
     var ignore: [RawArgument] = []
 
@@ -88,11 +89,26 @@ struct DiffCommand: AsyncParsableCommand {
         if exitCode, count > 0 { throw CommandOutcome(.verificationFailed, nil) }
     }
 
+    /// Explains the failure to resolve an argument that is a local path.
+    private func adviseLocal<Value>(for argument: RawArgument, _ resolve: () async throws -> Value)
+        async throws -> Value
+    {
+        do {
+            return try await resolve()
+        } catch  where access(argument.cString, F_OK) == 0 {
+            let outcome = CommandOutcome(error)
+            throw CommandOutcome(
+                outcome.code,
+                "\(outcome.message ?? ""); to compare with the local path, run: ingest-cli diff \(old) "
+                    + "--local \(argument)")
+        }
+    }
+
     private func compareRoots(_ new: RawArgument, _ show: (ChangeLine) throws -> Void) async throws
     {
         try await service.withClient { client in
             let before = try await resolve(old, client)
-            let after = try await resolve(new, client)
+            let after = try await adviseLocal(for: new) { try await resolve(new, client) }
             // Resolving made both indexes recent, so the service tries them first.
             let blocks = BlockPrefetch(client, in: nil)
             try await withoutActuallyEscaping(show) { show in
