@@ -58,7 +58,8 @@ let package = Package(
                 "AsyncSupport", "CShims", "Spill",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
             ]),
-        .target(name: "IngestAPI", dependencies: ["CShims", "Importer", "Multiformats"]),
+        .target(
+            name: "IngestAPI", dependencies: ["CShims", "Importer", "Multiformats", "ShardPlanner"]),
         .target(
             name: "S3Protocol",
             dependencies: [
@@ -290,6 +291,12 @@ let package = Package(
 
         // Tests and benchmarks
         .target(name: "SeededRandom", path: "Tests/SeededRandom"),
+        .target(
+            name: "CapacityOracle", dependencies: ["Multiformats", "SeededRandom", "ShardPlanner"],
+            path: "Tests/CapacityOracle"),
+        .executableTarget(
+            name: "CapacityBenchmark", dependencies: ["CapacityOracle"],
+            path: "benchmarks/Sources/CapacityBenchmark"),
         .executableTarget(
             name: "ClusterSimulation",
             dependencies: [
@@ -457,7 +464,8 @@ let package = Package(
         ),
         .testTarget(
             name: "ShardPlannerTests",
-            dependencies: ["Multiformats", "SeededRandom", "ShardPlanner"], exclude: ["Vectors"]),
+            dependencies: ["CapacityOracle", "Multiformats", "SeededRandom", "ShardPlanner"],
+            exclude: ["Vectors"]),
         .testTarget(
             name: "ShardReadingTests",
             dependencies: [

@@ -14,7 +14,9 @@ extension Command {
         switch self {
         case .activateVersion(let version, _): max(2, version)
         case .lease(.releaseShards): 8
-        case .lease(.join), .setRotation: 7
+        case .lease(.join(_, let options, _)): max(7, options.request?.requiredVersion ?? 7)
+        case .lease(.open(_, let options, _)): max(6, options.request?.requiredVersion ?? 6)
+        case .setRotation: 7
         case .lease: 6
         case .restoreDates, .disk, .setMaintenance, .expireMaintenance, .setDemoted: 4
         case .commitUpload(_, let commit) where commit.attributes != nil: 4

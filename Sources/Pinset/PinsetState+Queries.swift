@@ -308,7 +308,8 @@ extension PinsetState {
 
 /// Where the shards of an upload would go if it were the only one: nothing is reserved.
 package struct ShardPlacementPlan: Sendable {
-    private var capacities: [PeerCapacity]
+    /// The planned shards count as reserved.
+    package private(set) var capacities: [PeerCapacity]
     private let time: LogTime
     private let rulesVersion: Int
 

@@ -19,6 +19,10 @@ package struct PinsetState: Sendable {
     package internal(set) var clusterVersion = ClusterVersion.first
     /// The placement rules in force.
     package var rulesVersion: Int {
+        if clusterVersion >= 8 {
+            return failureDomain == .disk
+                ? AllocationRules.sharingHostsWithShares : AllocationRules.withShares
+        }
         if failureDomain == .disk { return AllocationRules.sharingHosts }
         return clusterVersion >= 3 ? AllocationRules.newest : AllocationRules.first
     }

@@ -14,6 +14,8 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
     case uploadRenewed(UploadID, renewals: Int)
     case noSpace(AllocationShortfall)
     case tooLittleRoom(neededByteCount: Int, copies: Int, freeByteCount: Int)
+    /// See `ClaimRequest.refusesWeakerPlacement`.
+    case weakerPlacement
     case noSpaceToExtend(PeerID, neededByteCount: Int, freeByteCount: Int)
     case shardNumber(given: Int, expected: Int)
     case unknownShard(UploadID, number: Int)
@@ -55,7 +57,7 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
         case .peerHoldsShards(let peer, let copies, let reserved):
             "peer \(peer) still has shards (\(copies)) or reserved bytes (\(reserved)); drain it "
                 + "first, or accept the loss of its replicas"
-        case .noSpace, .tooLittleRoom, .noSpaceToExtend: spaceDescription
+        case .noSpace, .tooLittleRoom, .noSpaceToExtend, .weakerPlacement: spaceDescription
         case .uploadExists, .unknownUpload, .uploadEnded, .uploadRenewed: uploadDescription
         case .receiptFromStranger, .receiptTwice, .receiptOutdated, .receiptSize, .tooFewReceipts:
             receiptDescription
@@ -116,6 +118,9 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
         case .noSpaceToExtend(let peer, let needed, let free):
             "peer \(peer) has \(free) bytes free, but the shard needs \(needed) more; free some "
                 + "space, or move the shard to other peers"
+        case .weakerPlacement:
+            "the data would not survive the loss of a server or zone, because one is full, and "
+                + "cluster.refuse-weaker-placement is set"
         default: preconditionFailure("no refusal for space")
         }
     }

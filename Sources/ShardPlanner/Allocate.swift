@@ -10,6 +10,14 @@ package enum AllocationRules {
     /// The same in the failure domain `disk`, where the fragments of a shard may share a host.
     /// Among many disks it chooses one of the `DiskSets`.
     package static let sharingHosts = 3
+    /// Rules 2 within the `Shares`.
+    package static let withShares = 4
+    /// Rules 3 within the `Shares`.
+    package static let sharingHostsWithShares = 5
+
+    package static func failureDomain(of rules: Int) -> FailureDomain {
+        rules == sharingHosts || rules == sharingHostsWithShares ? .disk : .host
+    }
 }
 
 /// Picks the peers that hold one shard.
@@ -18,7 +26,8 @@ package enum AllocationRules {
 /// other goes to the host with the fewest copies, then to the zone with the fewest, then to the
 /// peer that is least full with the shard; ties go by rendezvous hash. The order of `peers` does
 /// not matter, and there is no floating point, so all machines decide alike. Fragments follow the
-/// same rules, except that a host gets a second one only under `sharingHosts`.
+/// same rules, except that a host gets a second one only in the failure domain `disk`. From rules 4
+/// on, a placement that would strand space gives way to an equally strong one within the `Shares`.
 ///
 /// - Parameter peers: Every holder, each once.
 /// - Returns: At least `replicationMin` and at most `replicationMax` peers, kept ones included;

@@ -46,6 +46,8 @@ package enum Verdict: Equatable, Sendable, CustomStringConvertible {
     case tieLost
     /// Had enough space, but is not in the chosen one of the `DiskSets`.
     case outsideSet
+    /// Had enough space, but the `Shares` needed other disks.
+    case outsideShares
 
     package var description: String {
         switch self {
@@ -68,6 +70,7 @@ package enum Verdict: Equatable, Sendable, CustomStringConvertible {
             "fuller: \(Self.percent(fill)) with this shard, against \(Self.percent(last)) on the last chosen peer"
         case .tieLost: "as full as the last chosen peer; lost the tie-break"
         case .outsideSet: "not in the set of disks chosen for this shard"
+        case .outsideShares: "not needed: the chosen disks leave more space for later shards"
         }
     }
 
@@ -107,7 +110,8 @@ package struct VerdictCounts: Equatable, Sendable, CustomStringConvertible {
         case .down: down += 1
         case .notAllowed: notAllowed += 1
         case .excluded: excluded += 1
-        case .zoneUsed, .hostUsed, .hostHasFragment, .fuller, .tieLost, .outsideSet: notNeeded += 1
+        case .zoneUsed, .hostUsed, .hostHasFragment, .fuller, .tieLost, .outsideSet, .outsideShares:
+            notNeeded += 1
         }
     }
 }

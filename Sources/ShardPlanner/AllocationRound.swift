@@ -2,6 +2,9 @@ import Multiformats
 
 /// One run of the placement rules over the peers in order of their IDs.
 struct AllocationRound {
+    /// A reservation up to this size may well become a shard that is too small for fragments.
+    private static let smallReservationByteCount = 1 << 20
+
     private let request: AllocationRequest
     /// By peer ID.
     let peers: [PeerCapacity]
@@ -40,10 +43,11 @@ struct AllocationRound {
         } else {
             var perDisk = self
             perDisk.chooseOneByOne()
-            if let set = diskSet(insteadOf: perDisk.chosen) {
-                for index in set { choose(index) }
-                for index in candidates { verdicts[index] = .outsideSet }
-                candidates = []
+            let (shares, preferred) = applyingShares(to: perDisk.chosen)
+            if let set = diskSet(insteadOf: preferred, within: shares) {
+                choose(set, others: .outsideSet)
+            } else if preferred != perDisk.chosen {
+                choose(preferred.dropFirst(chosen.count), others: .outsideShares)
             } else {
                 self = perDisk
             }
@@ -75,12 +79,15 @@ struct AllocationRound {
     }
 
     private var isCoded: Bool { request.policy.erasure != nil }
+    private var failureDomain: FailureDomain {
+        AllocationRules.failureDomain(of: request.rulesVersion)
+    }
 
     /// What gets at most one file of the shard: a daemon for a replica on every peer, a host for
     /// the fragments of the released rules, and otherwise the holder itself.
     func domain(of index: Int) -> Machine {
         if request.policy.isEverywhere { return .dedicated(peers[index].owner) }
-        let excludesHost = isCoded && request.rulesVersion != AllocationRules.sharingHosts
+        let excludesHost = isCoded && failureDomain == .host
         return (excludesHost ? FailureDomain.host : .disk).domain(of: peers[index].site)
     }
 
@@ -144,14 +151,52 @@ struct AllocationRound {
         }
     }
 
-    private func diskSet(insteadOf preferred: [Int]) -> [Int]? {
-        guard request.rulesVersion == AllocationRules.sharingHosts, chosen.isEmpty else {
-            return nil
+    /// - Parameter spread: The choice of the rules without shares, which stays if it strands nothing.
+    private mutating func applyingShares(to spread: [Int]) -> (Shares?, preferred: [Int]) {
+        guard request.rulesVersion >= AllocationRules.withShares, spread.count > 1 else {
+            return (nil, spread)
         }
+        let form = ShardForm(
+            scheme: request.policy.erasure, fileCount: spread.count,
+            fileByteCount: request.shardByteCount, in: failureDomain)
+        guard
+            let shares = Shares(form, asStrongAs: spread, among: candidates, in: DomainTree(peers))
+        else { return (nil, spread) }
+        if shares.areMet(by: spread) { return (shares, spread) }
+        let ranked = candidates.map {
+            (fill: fill(of: $0, scale: 1 << 32), weight: weight($0), index: $0)
+        }
+        guard let added = shares.completing(chosen, from: ranked.sorted(by: <).map(\.index)),
+            isAsStrong(chosen + added, as: spread)
+        else { return (nil, spread) }
+        return (shares, chosen + added)
+    }
+
+    private func isAsStrong(_ choice: [Int], as other: [Int]) -> Bool {
+        func covers(_ count: Int, _ scheme: ErasureScheme?) -> Bool {
+            let tolerances = [choice, other].map {
+                Tolerance(of: $0.prefix(count).map { peers[$0].site }, scheme: scheme)
+            }
+            return tolerances[0].covers(tolerances[1])
+        }
+        let mayBeReplicated = isCoded && request.shardByteCount <= Self.smallReservationByteCount
+        return covers(choice.count, request.policy.erasure)
+            && (!mayBeReplicated || covers(request.policy.replicationMax, nil))
+    }
+
+    private func diskSet(insteadOf preferred: [Int], within shares: Shares?) -> [Int]? {
+        guard failureDomain == .disk, chosen.isEmpty else { return nil }
         let sets = DiskSets(peers: peers, candidates: candidates, preferred: preferred) {
             UInt64(fill(of: $0, scale: 1 << 32))
         }
-        return sets?.choice(for: rendezvous)
+        guard let set = sets?.choice(for: rendezvous, within: shares) else { return nil }
+        return shares == nil || isAsStrong(set, as: preferred) ? set : nil
+    }
+
+    private mutating func choose(_ indices: some Sequence<Int>, others verdict: Verdict) {
+        for index in indices { choose(index) }
+        for index in candidates { verdicts[index] = verdict }
+        candidates = []
     }
 
     private mutating func best(of candidates: [Int]) -> Int? {

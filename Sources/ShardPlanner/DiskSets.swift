@@ -74,9 +74,9 @@ package struct DiskSets {
     }
 
     /// The least full of a shard's sample of sets; `nil` if all are more crowded than `preferred`.
-    func choice(for shard: Rendezvous) -> [Int]? {
+    func choice(for shard: Rendezvous, within shares: Shares?) -> [Int]? {
         let sample = (0..<Self.sampleCount).map { draw in
-            let set = members(ofSet: shard.draw(draw) % UInt64(setCount))
+            let set = members(ofSet: shard.draw(draw) % UInt64(setCount), within: shares)
             return (fill: set.reduce(0) { $0 + $1.fill }, draw: draw, indices: set.map(\.index))
         }
         let limit = crowding(of: preferred)
@@ -88,9 +88,18 @@ package struct DiskSets {
         Crowding(of: indices.map { peers[$0].site })
     }
 
-    private func members(ofSet number: UInt64) -> [Disk] {
+    private func members(ofSet number: UInt64, within shares: Shares?) -> [Disk] {
         let salt = Rendezvous.mix(number &+ 1)
         let ranks = disks.map { Self.rank(of: $0, salt: salt) }
+        let spread = spreadMembers(by: ranks)
+        guard let shares, !shares.areMet(by: spread.map(\.index)) else { return spread }
+        let order = disks.indices.sorted { ranks[$0] < ranks[$1] }.map { disks[$0].index }
+        return (shares.completing([], from: order) ?? preferred).compactMap { index in
+            disks.first { $0.index == index }
+        }
+    }
+
+    private func spreadMembers(by ranks: [UInt128]) -> [Disk] {
         var rest = Array(disks.indices)
         var onHost = [Int](repeating: 0, count: disks.count)
         var (inZone, onOwner) = (onHost, onHost)

@@ -51,7 +51,7 @@ package struct PeerCapacity: Equatable, Sendable {
 
     package var machine: Machine { Machine(peer: owner, host: host) }
 
-    var site: Site { Site(peer: peer, zone: zone, host: host, owner: owner) }
+    package var site: Site { Site(peer: peer, zone: zone, host: host, owner: owner) }
 
     /// Bytes that may still be promised; 0 for an over-committed peer.
     package var freeByteCount: Int {

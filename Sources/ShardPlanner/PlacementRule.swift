@@ -4,14 +4,18 @@ import Multiformats
 ///
 /// Each demand is served by its *core*: the least crowded files on its allowed peers, up to its
 /// target. A file is added only to fill or improve a core, and dropped only if no core gets worse,
-/// so repair always converges.
+/// so repair always converges. Only a rebalance may crowd a core, and only if that survives as many
+/// failures, so repair has no reason to reverse it (RFC 0047).
 package struct PlacementRule: Sendable {
     package struct File: Equatable, Sendable {
         package let site: Site
         /// Distinguishes the fragments of a shard; 0 for every replica.
         package let number: Int
+        /// A rebalance has stored another copy in order to free this disk.
+        package let isReplaced: Bool
 
-        package init(_ site: Site, number: Int) {
+        package init(_ site: Site, number: Int, isReplaced: Bool = false) {
+            self.isReplaced = isReplaced
             self.site = site
             self.number = number
         }
@@ -41,7 +45,7 @@ package struct PlacementRule: Sendable {
         }
     }
 
-    private let files: [File]
+    package let files: [File]
     private let scheme: ErasureScheme?
     private let demands: [PlacementDemand]
     private let members: [Site]
@@ -137,14 +141,15 @@ package struct PlacementRule: Sendable {
         return candidates.map(\.site.peer)
     }
 
-    /// The surplus file to drop first: one outside all allocations, then one that was not verified
-    /// recently, then the most crowded, and of these the one on the fullest peer.
+    /// The surplus file to drop first: one outside all allocations, then one that is replaced, then
+    /// one that was not verified recently, then the most crowded, and of these the fullest peer's.
     package func leastNeeded(
         of holders: [PeerID], recent: [PeerID], fill: (PeerID) -> Double
     ) -> PeerID? {
-        func rank(_ site: Site) -> (Int, Int, Crowding, Double) {
+        func rank(_ site: Site) -> (Int, Int, Int, Crowding, Double) {
             (
-                isAllowed(site) ? 0 : 1, recent.contains(site.peer) ? 0 : 1,
+                isAllowed(site) ? 0 : 1, files.count { $0.site == site && $0.isReplaced },
+                recent.contains(site.peer) ? 0 : 1,
                 Crowding(at: site, among: files.map(\.site)), fill(site.peer)
             )
         }
@@ -209,7 +214,11 @@ package struct PlacementRule: Sendable {
         let (with, without) = (
             core(of: files, for: demand), core(of: files.filter { $0 != file }, for: demand)
         )
-        return without.count < with.count || cost(without) > cost(with)
+        guard without.count >= with.count else { return true }
+        guard cost(without) > cost(with) else { return false }
+        guard file.isReplaced else { return true }
+        let tolerances = [without, with].map { Tolerance(of: $0.map(\.site), scheme: scheme) }
+        return !tolerances[0].covers(tolerances[1]) || canBeStronger(without, for: demand)
     }
 
     // MARK: - Spread

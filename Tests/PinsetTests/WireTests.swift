@@ -96,7 +96,7 @@ struct WireTests {
                 }
                 return StateRow(table: .header, key: row.key, value: CBOR.map(changed).encoded)
             }
-            let newest: UInt64 = field == "format" ? 7 : 3
+            let newest: UInt64 = field == "format" ? 8 : 5
             #expect(throws: WireError.newerVersion(what: what, found: 9, newest: newest)) {
                 try PinsetState(rows: newer)
             }

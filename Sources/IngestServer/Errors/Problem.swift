@@ -142,7 +142,8 @@ struct Problem: Error, Sendable {
             // Who is down may come back.
             let isPassing = shortfall.counts.down + shortfall.counts.excluded > 0
             self.init(isPassing ? .unavailable : .tooFewPeers, "\(refusal)")
-        case .noSpace, .tooLittleRoom, .noSpaceToExtend: self.init(.noSpace, "\(refusal)")
+        case .noSpace, .tooLittleRoom, .noSpaceToExtend, .weakerPlacement:
+            self.init(.noSpace, "\(refusal)")
         case .lifetimeNeedsAdmin, .notSoleOwner: self.init(.forbidden, "\(refusal)")
         case .catalog(.draftFull): self.init(.unavailable, "\(refusal)", retryAfterSeconds: 1)
         case .catalog(let cause): self.init(cause.code, "\(refusal)")

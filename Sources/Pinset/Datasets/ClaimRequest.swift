@@ -45,10 +45,13 @@ package struct ClaimRequest: Equatable, Sendable {
     package var setsCompression = false
     /// Makes a version even if the newest one has the same root. Needs cluster version 6.
     package var isNewVersion = false
+    /// A full host or zone refuses the upload instead of weakening it. Needs cluster version 8.
+    package var refusesWeakerPlacement = false
 
     package init() {}
 
     var requiredVersion: Int {
+        if refusesWeakerPlacement { return 8 }
         if isNewVersion { return 6 }
         return dataset != nil || isRemoval || isEdit || conflictCount != nil || deferred != nil
             || setsCompression ? 4 : 3

@@ -69,6 +69,7 @@ extension ClaimRequest: WireValue {
         fields.put("deferred", optional: deferred)
         fields.put("setsCompression", flag: setsCompression)
         fields.put("newVersion", flag: isNewVersion)
+        fields.put("refusesWeaker", flag: refusesWeakerPlacement)
         return fields.wire
     }
 
@@ -93,6 +94,7 @@ extension ClaimRequest: WireValue {
         deferred = try fields.takeOptional("deferred")
         setsCompression = try fields.takeOptional("setsCompression") ?? false
         isNewVersion = try fields.takeOptional("newVersion") ?? false
+        refusesWeakerPlacement = try fields.takeOptional("refusesWeaker") ?? false
         try fields.finish()
     }
 }

@@ -16,6 +16,7 @@ extension Refusal {
         case .unknownUpload(let id): [7.wire, id.wire]
         case .uploadEnded(let id, let committed): [8.wire, id.wire, committed.wire]
         case .uploadRenewed(let id, let renewals): [9.wire, id.wire, renewals.wire]
+        case .weakerPlacement: [50.wire]
         case .noSpace(let shortfall): [10.wire, shortfall.wire]
         case .tooLittleRoom(let needed, let copies, let free):
             [11.wire, needed.wire, copies.wire, free.wire]
@@ -66,6 +67,7 @@ extension Refusal {
         switch number {
         case 1...5: self = try Self.memberRefusal(number, &arguments)
         case 6...9: self = try Self.uploadRefusal(number, &arguments)
+        case 50: self = .weakerPlacement
         case 10: self = .noSpace(try arguments.take())
         case 11:
             let needed: Int = try arguments.take()

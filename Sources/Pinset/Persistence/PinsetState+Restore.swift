@@ -94,10 +94,10 @@ extension PinsetState {
         catalog.loadedIndex = appliedIndex
         logTime = try fields.take("time")
         let rules = try fields.takeCount("rules")
-        guard rules <= AllocationRules.sharingHosts else {
+        guard rules <= AllocationRules.sharingHostsWithShares else {
             throw .newerVersion(
                 what: "placement rules", found: UInt64(rules),
-                newest: UInt64(AllocationRules.sharingHosts))
+                newest: UInt64(AllocationRules.sharingHostsWithShares))
         }
         lastGeneration = try fields.takeCount("generation")
         let limit = try fields.takeCount("requestLimit")

@@ -49,7 +49,7 @@ extension PinsetState {
         let taken = Set(planned.map { domain(of: $0.site.peer) })
         let free = peersWithSpace(for: file).filter { !taken.contains(domain(of: $0.peer)) }
         let (rule, eligible) = repairRule(for: file, among: free, lost: lost, planned: planned)
-        let best = rule.targets(for: file.fileNumber, among: eligible)
+        let best = targets(for: file, under: rule, among: eligible)
         let rendezvous = Rendezvous(upload: UploadID(high: seed(of: file), low: 0), shardNumber: 0)
         func rank(_ member: PeerRecord) -> (Int, Int, Int, UInt128) {
             let weight = UInt128(rendezvous.weight(of: member.peer)) * UInt128(member.freeByteCount)

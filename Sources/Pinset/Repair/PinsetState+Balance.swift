@@ -19,7 +19,7 @@ package struct BalancePlan: Equatable, Sendable {
 extension PinsetState {
     /// Peers whose shares of used space differ by less than this are as full as each other, so that copies do not
     /// move to and fro.
-    private static let tolerance = 0.05
+    static let balanceTolerance = 0.05
 
     /// Most copies of a peer that a plan chooses from: the state answers nobody else meanwhile.
     private static let choiceCount = 10_000
@@ -72,7 +72,7 @@ extension PinsetState {
         let used = able.reduce(0.0) { $0 + $1.fill * Double($1.capacityByteCount) }
         let mean = used / able.reduce(0.0) { $0 + Double($1.capacityByteCount) }
         return able.reduce(0) { sum, peer in
-            let most = (mean + Self.tolerance) * Double(peer.capacityByteCount)
+            let most = (mean + Self.balanceTolerance) * Double(peer.capacityByteCount)
             return sum + max(0, peer.usedByteCount + peer.reservedByteCount - Int(most))
         }
     }
@@ -81,7 +81,7 @@ extension PinsetState {
         let order = balance.fullestFirst
         for from in order {
             for to in order.reversed() {
-                guard balance.fill(from) - balance.fill(to) > Self.tolerance else { break }
+                guard balance.fill(from) - balance.fill(to) > Self.balanceTolerance else { break }
                 if let move = move(from: from, to: to, &balance) { return move }
             }
         }
@@ -111,7 +111,9 @@ extension PinsetState {
             guard holders.count == shard.replicationMax, holders.contains(from),
                 shard.copy(on: to) == nil,
                 !siblingDomains(of: shard).contains(domain(of: to)),
-                holder(of: shard, replacedBy: to, fill: { [balance] in balance.fill($0) }) == from
+                holder(
+                    of: shard, replacedBy: to, freeing: from,
+                    fill: { [balance] in balance.fill($0) }) == from
             else { continue }
             return CopyMove(shard: cid, fileByteCount: byteCount, from: from, to: to)
         }

@@ -218,7 +218,7 @@ extension PinsetState {
     ) -> [PeerID] {
         let able = peersWithSpace(for: file).filter { !excluded.contains($0.peer) }
         let (rule, eligible) = repairRule(for: file, among: able, lost: lost)
-        return rule.targets(for: file.fileNumber, among: eligible)
+        return targets(for: file, under: rule, among: eligible)
     }
 
     /// The rule for a missing file, and those of the holders that repair may use for it now.

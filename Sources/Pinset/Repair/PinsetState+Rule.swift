@@ -5,17 +5,42 @@ import ShardPlanner
 extension PinsetState {
     /// The rule for the replicas of a shard, or for the coding to which a fragment belongs.
     ///
-    /// - Parameter counts: Selects the peers whose intact files count.
-    func rule(for file: ShardRecord, counting counts: (PeerRecord) -> Bool) -> PlacementRule {
+    /// - Parameters:
+    ///   - source: The holder that a planned move is to free.
+    ///   - counts: Selects the peers whose intact files count.
+    func rule(
+        for file: ShardRecord, replacing source: PeerID? = nil,
+        counting counts: (PeerRecord) -> Bool
+    ) -> PlacementRule {
         let shard = file.fragmentOf.flatMap { shards[$0.shard] } ?? file
         let coding = file.fragmentOf.flatMap { shard.coding($0.scheme) }
-        return rule(for: shard, coding: coding, counting: counts)
+        return rule(for: shard, coding: coding, replacing: source, counting: counts)
     }
 
     /// The rules for each form in which a shard is stored: its replicas, then its codings.
     func rules(for shard: ShardRecord, offline: Set<PeerID>) -> [PlacementRule] {
         let forms: [ShardCoding?] = [nil] + shard.codings
         return forms.map { rule(for: shard, coding: $0) { !offline.contains($0.peer) } }
+    }
+
+    /// The equally good holders for a missing file: by strength, then shares, and then crowding.
+    func targets(for file: ShardRecord, under rule: PlacementRule, among eligible: [Site])
+        -> [PeerID]
+    {
+        let (demands, scheme) = (demands(on: file), file.fragmentOf?.scheme)
+        // Shares describe one file for each fragment or replica, on one set of allowed holders.
+        guard clusterVersion >= 8, demands.count == 1, !file.redundancy.isEverywhere,
+            rule.files.allSatisfy({ demands[0].allows($0.site) }),
+            scheme == nil || Set(rule.files.map(\.number)).count == rule.files.count
+        else { return rule.targets(for: file.fileNumber, among: eligible) }
+        let form = ShardForm(
+            scheme: scheme, fileCount: scheme?.fragmentCount ?? file.redundancy.targetStrength,
+            fileByteCount: file.description.fileByteCount, in: failureDomain)
+        let preferred = Shares.targets(
+            for: form, storedOn: rule.files.compactMap { peers[$0.site.peer]?.capacity },
+            among: eligible.filter(demands[0].allows).compactMap { peers[$0.peer]?.capacity })
+        return rule.targets(
+            for: file.fileNumber, among: eligible.filter { preferred?.contains($0.peer) ?? true })
     }
 
     /// What the users of a shard, or of a fragment's shard, require. Empty if none needs repair.
@@ -58,13 +83,17 @@ extension PinsetState {
     }
 
     private func rule(
-        for shard: ShardRecord, coding: ShardCoding?, counting counts: (PeerRecord) -> Bool
+        for shard: ShardRecord, coding: ShardCoding?, replacing source: PeerID? = nil,
+        counting counts: (PeerRecord) -> Bool
     ) -> PlacementRule {
         var files: [PlacementRule.File] = []
         for record in coding.map(fragments) ?? [shard] {
             for copy in record.copies where copy.isGood {
                 guard let holder = peers[copy.peer], counts(holder) else { continue }
-                files.append(PlacementRule.File(holder.site, number: record.fileNumber))
+                let isReplaced = clusterVersion >= 8 && copy.peer == source ?? record.replacedHolder
+                files.append(
+                    PlacementRule.File(
+                        holder.site, number: record.fileNumber, isReplaced: isReplaced))
             }
         }
         return PlacementRule(
@@ -80,6 +109,14 @@ extension ShardRecord {
 
     /// The holders that verified their files on receipt most recently, if there are too many files.
     var recentHolders: [PeerID] { copies.count > redundancy.targetStrength ? decision.chosen : [] }
+
+    /// The holder that a rebalance is to free, while there are too many files.
+    var replacedHolder: PeerID? {
+        guard copies.count > redundancy.targetStrength, let cause = decision.cause else {
+            return nil
+        }
+        return cause.kind == .rebalance ? cause.source : nil
+    }
 }
 
 extension [PlacementDemand] {

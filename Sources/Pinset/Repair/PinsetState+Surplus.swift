@@ -32,12 +32,15 @@ extension PinsetState {
 
     /// The holder that would drop its copy of a file after `target` has received one.
     ///
-    /// - Parameter fill: The used share of each peer's capacity; by default the current one.
+    /// - Parameters:
+    ///   - source: The holder that a rebalance is to free.
+    ///   - fill: The used share of each peer's capacity; by default the current one.
     func holder(
-        of file: ShardRecord, replacedBy target: PeerID, fill: ((PeerID) -> Double)? = nil
+        of file: ShardRecord, replacedBy target: PeerID, freeing source: PeerID? = nil,
+        fill: ((PeerID) -> Double)? = nil
     ) -> PeerID? {
         guard let site = peers[target]?.site else { return nil }
-        let rule = rule(for: file, counting: \.isReliable)
+        let rule = rule(for: file, replacing: source, counting: \.isReliable)
             .adding(PlacementRule.File(site, number: file.fileNumber))
         let surplus = surplusHolders(of: file, count: goodHolders(of: file).count + 1, under: rule)
         return rule.leastNeeded(of: surplus, recent: [target], fill: fill ?? currentFill)

@@ -25,11 +25,15 @@ struct Placement: Hashable, Sendable {
         let isGood: Bool
         /// See `ShardRecord.recentHolders`.
         let isRecent: Bool
+        /// See `ShardRecord.replacedHolder`.
+        let isReplaced: Bool
 
         static func all(of record: ShardRecord) -> [File] {
             let recent = record.recentHolders
             return record.copies.map {
-                File(peer: $0.peer, isGood: $0.isGood, isRecent: recent.contains($0.peer))
+                File(
+                    peer: $0.peer, isGood: $0.isGood, isRecent: recent.contains($0.peer),
+                    isReplaced: $0.peer == record.replacedHolder)
             }
         }
     }

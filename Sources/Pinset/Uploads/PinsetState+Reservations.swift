@@ -45,11 +45,20 @@ extension PinsetState {
         let growth = byteCount - reservation.byteCount
         guard growth > 0 else { return .reserved(ReservedShard(reservation)) }
         let access = reserveAccess(of: id)
-        for peer in reservation.peers {
-            let free = peers[peer]?.capacity.including(access).freeByteCount ?? 0
-            guard free >= growth else {
+        let free = reservation.peers.map {
+            peers[$0]?.capacity.including(access).freeByteCount ?? 0
+        }
+        let full = zip(reservation.peers, free).filter { $0.1 < growth }
+        if let (peer, free) = full.first {
+            // A coordinator that holds a replica writes it in place, so that one cannot move.
+            let isInPlace =
+                reservation.fragmentNumbers.isEmpty
+                && full.contains { $0.0 == uploads[id]?.options.coordinator }
+            guard clusterVersion >= 8, !isInPlace else {
                 throw .noSpaceToExtend(peer, neededByteCount: growth, freeByteCount: free)
             }
+            return try reallocateShard(
+                id, number: number, leaving: full.map(\.0), byteCount: byteCount)
         }
         if reservation.decision.policy.erasure == nil, !reservation.fragmentNumbers.isEmpty,
             byteCount >= ErasureScheme.smallestShardByteCount
@@ -63,12 +72,16 @@ extension PinsetState {
         return .reserved(ReservedShard(reservation))
     }
 
+    /// - Parameters:
+    ///   - excluding: Holders that have failed.
+    ///   - full: Holders without space for the new size.
     mutating func reallocateShard(
-        _ id: UploadID, number: Int, excluding: [PeerID], byteCount: Int? = nil
+        _ id: UploadID, number: Int, excluding: [PeerID] = [], leaving full: [PeerID] = [],
+        byteCount: Int? = nil
     ) throws(Refusal) -> Outcome {
         let upload = try openRecord(id)
         let former = try openReservation(id, number)
-        let keeping = former.peers.filter { !excluding.contains($0) }
+        let keeping = former.peers.filter { !excluding.contains($0) && !full.contains($0) }
         let reservation = try place(
             AllocationRequest(
                 upload: id, shardNumber: number, shardByteCount: byteCount ?? former.byteCount,
@@ -113,6 +126,7 @@ extension PinsetState {
         _ request: AllocationRequest, replacing former: Reservation?
     ) throws(Refusal) -> Reservation {
         let (decision, policy) = try decide(request)
+        try checkProtection(of: decision.chosen, for: request, policy)
         var kept = KeptDecision(
             logIndex: appliedIndex, logTime: logTime, upload: request.upload,
             shardNumber: request.shardNumber, shardByteCount: request.shardByteCount,

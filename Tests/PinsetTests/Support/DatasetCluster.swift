@@ -191,12 +191,15 @@ struct DatasetCluster {
         }
     }
 
-    mutating func repair(_ file: ShardDescription, _ kind: RepairRequest.Kind, on targets: [PeerID])
+    mutating func repair(
+        _ file: ShardDescription, _ kind: RepairRequest.Kind, on targets: [PeerID],
+        cause: PlacementCause? = nil
+    )
         throws
     {
         let id = Names.upload("repair \(log.nextIndex)")
         let request = RepairRequest(
-            shard: file.cid, kind: kind, targets: targets, coordinator: targets[0])
+            shard: file.cid, kind: kind, targets: targets, coordinator: targets[0], cause: cause)
         for command in state.commands(beginning: request, as: id) { try run(command) }
         if case .encode = kind { return try seal(file, of: id, number: 0) }
         let receipts = log.receipts(state.reservation(id, number: 0)?.peers ?? [], of: file)

@@ -107,7 +107,7 @@ struct TestCluster {
 
     /// Confirms every dropped copy of every peer.
     mutating func confirmAllDrops() {
-        for member in state.members {
+        for member in state.holders {
             for drop in state.holdings(of: member.peer).drops {
                 run(.confirmDropped(member.peer, shard: drop.shard, generation: drop.generation))
             }

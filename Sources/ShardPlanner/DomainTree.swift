@@ -1,0 +1,102 @@
+import Multiformats
+
+/// The zones, hosts, daemons and disks of a cluster as numbered nodes. Node `i` is disk `i`.
+struct DomainTree {
+    /// The nodes above a disk.
+    struct Path {
+        let zone: Int
+        let host: Int
+        let peer: Int
+    }
+
+    let disks: [PeerCapacity]
+    let root: Int
+    private(set) var paths: [Path] = []
+    private(set) var children: [[Int]]
+
+    /// A host whose daemons name different zones is in the first of them.
+    init(_ disks: [PeerCapacity]) {
+        self.disks = disks
+        root = disks.count
+        children = Array(repeating: [], count: disks.count + 1)
+        var zones: [String?: Int] = [:]
+        var hosts: [Machine: Path] = [:]
+        var peers: [PeerID: Path] = [:]
+        for (index, disk) in disks.enumerated() {
+            let path: Path
+            if let known = peers[disk.owner] {
+                path = known
+            } else {
+                let neighbor = hosts[disk.machine]
+                let zone = neighbor?.zone ?? zones[disk.zone] ?? addNode(below: root)
+                let host = neighbor?.host ?? addNode(below: zone)
+                path = Path(zone: zone, host: host, peer: addNode(below: host))
+                if neighbor == nil { zones[disk.zone] = zone }
+                hosts[disk.machine] = path
+                peers[disk.owner] = path
+            }
+            paths.append(path)
+            children[path.peer].append(index)
+        }
+    }
+
+    func tolerance(of chosen: [Int], scheme: ErasureScheme?) -> Tolerance {
+        Tolerance(of: chosen.map { disks[$0].site }, scheme: scheme)
+    }
+
+    /// The number of chosen disks at or below each node.
+    func counts(of chosen: [Int]) -> [Int] {
+        var counts = [Int](repeating: 0, count: children.count)
+        for disk in chosen { count(disk, in: &counts) }
+        return counts
+    }
+
+    /// Adds the least crowded candidate of the lowest priority number, until `count` disks are chosen
+    /// or none is left. Ties go to the earlier candidate.
+    ///
+    /// - Parameter priority: Takes a disk and the `counts` so far; `nil` excludes the disk.
+    func extend(
+        _ kept: [Int], to count: Int, from candidates: [Int],
+        priority: (Int, [Int]) -> Int? = { _, _ in 0 }
+    ) -> [Int] {
+        var chosen = kept
+        var counts = counts(of: kept)
+        while chosen.count < count {
+            var best = (disk: -1, rank: Int.max)
+            for disk in candidates where counts[disk] == 0 {
+                guard let first = priority(disk, counts) else { continue }
+                let path = paths[disk]
+                // The order of `Crowding`.
+                let rank =
+                    first << 60 | counts[path.host] << 40 | counts[path.zone] << 20
+                    | counts[path.peer]
+                if rank < best.rank { best = (disk, rank) }
+                if rank == 0 { break }
+            }
+            guard best.disk >= 0 else { break }
+            chosen.append(best.disk)
+            self.count(best.disk, in: &counts)
+        }
+        return chosen
+    }
+
+    /// The placement that survives the most failures.
+    func spread(_ form: ShardForm, keeping kept: [Int] = [], over candidates: [Int]) -> [Int] {
+        extend(kept, to: form.fileCount, from: candidates) { disk, counts in
+            form.isOnePerHost && counts[paths[disk].host] > 0 ? nil : 0
+        }
+    }
+
+    private func count(_ disk: Int, in counts: inout [Int]) {
+        counts[disk] += 1
+        counts[paths[disk].peer] += 1
+        counts[paths[disk].host] += 1
+        counts[paths[disk].zone] += 1
+    }
+
+    private mutating func addNode(below parent: Int) -> Int {
+        children.append([])
+        children[parent].append(children.count - 1)
+        return children.count - 1
+    }
+}
