@@ -5,21 +5,51 @@ import NIOCore
 
 /// Where the files of a root are stored, and which of them cannot be read.
 extension ServiceClient {
-    /// The shards of a CID or a reference. The owners of one root may each have their own.
-    package func shardTable(usedBy reference: String, owner: String?) async throws -> ShardTable {
+    /// Where the shards of a root are listed.
+    package struct ShardSource {
+        fileprivate let path: String
+        fileprivate var query: [QueryItem] = []
+    }
+
+    /// That of a CID or a reference. The owners of one root may each have their own shards.
+    package func shardSource(of reference: String, owner: String?) async throws -> ShardSource {
         let root = try await resolveRoot(reference, owner: owner).description
         // Shared shards are described by the root, whose policy combines those of all their users.
-        let shared = try await shardTable(root)
+        let shared = ShardSource(path: APIPath.shardTable(of: root))
         guard root != reference else { return shared }
-        let (path, query) = (
-            APIPath.shardTable(of: escaped(reference)), Self.items(["owner": owner])
-        )
+        let own = ShardSource(
+            path: APIPath.shardTable(of: escaped(reference)), query: Self.items(["owner": owner]))
         do {
-            let own: ShardTable = try await get(path, query + Self.items(["limit": "1"]))
-            return own.clusterDAG == shared.clusterDAG ? shared : try await get(path, query)
+            let layout = try await shardTable(own, numbers: 0...0).clusterDAG
+            return try await shardTable(shared, numbers: 0...0).clusterDAG == layout ? shared : own
         } catch ClientError.refused(let document) where document.status == 400 {
             // An older daemon accepts only CIDs here.
             return shared
+        }
+    }
+
+    /// - Parameter numbers: `nil` for all. Release 0.1.0 ignores it.
+    package func shardTable(_ source: ShardSource, numbers: ClosedRange<Int>? = nil) async throws
+        -> ShardTable
+    {
+        let range = Self.items([
+            "from": numbers?.lowerBound.description, "limit": numbers?.count.description,
+        ])
+        return try await get(source.path, source.query + range)
+    }
+
+    /// Reads a shard table of any length in bounded memory.
+    package func forEachPage(of source: ShardSource, _ body: (ShardTable) throws -> Void)
+        async throws
+    {
+        let pageLength = 1000
+        var (first, layout): (Int, String?) = (0, nil)
+        while true {
+            let page = try await shardTable(source, numbers: first...(first + pageLength - 1))
+            guard layout ?? page.clusterDAG == page.clusterDAG else { throw ShardsChanged() }
+            try body(page)
+            (first, layout) = (first + page.shards.count, page.clusterDAG)
+            guard !page.shards.isEmpty, first < page.shardCount ?? 0 else { return }
         }
     }
 
@@ -33,12 +63,8 @@ extension ServiceClient {
 
     /// The shards of a root with the given numbers.
     package func shardTable(_ root: CID, numbers: ClosedRange<Int>) async throws -> ShardTable {
-        try await get(
-            APIPath.shardTable(of: root.description),
-            [
-                QueryItem(name: "from", value: "\(numbers.lowerBound)"),
-                QueryItem(name: "limit", value: "\(numbers.count)"),
-            ])
+        try await shardTable(
+            ShardSource(path: APIPath.shardTable(of: root.description)), numbers: numbers)
     }
 
     package func placement(in root: CID, path: [[UInt8]]) async throws -> FilePlacement {
@@ -129,4 +155,9 @@ extension ServiceClient {
         let names = path.map { escaped($0) }.joined(separator: "/")
         return "\(APIPath.pin(of: root.description))/\(resource)?path=\(names)"
     }
+}
+
+private struct ShardsChanged: Error, CustomStringConvertible {
+    let description =
+        "a compaction or a new version replaced the shards while they were listed; run the command again"
 }

@@ -28,7 +28,7 @@ extension ServiceClient {
     package func openUpload(
         _ parameters: AddParameters, _ format: UploadParameters.Format, contentType: String?,
         byteCount: UInt64?, lease: Duration?, key: String, continuing predecessor: String?,
-        joining leader: String? = nil
+        joining leader: String? = nil, warn: (String) -> Void = { _ in }
     ) async throws -> String {
         var items = parameters.queryItems.filter { $0.name != "format" }
         items.append(QueryItem(name: "format", value: format.rawValue))
@@ -55,6 +55,7 @@ extension ServiceClient {
             throw ClientError.notUnderstood(
                 address: address, what: "the Upload-ID header is missing")
         }
+        response.headers["Upload-Warning"].forEach(warn)
         return id
     }
 

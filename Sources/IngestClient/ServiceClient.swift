@@ -107,11 +107,12 @@ package final class ServiceClient: Sendable {
     ///
     /// - Parameter query: Copies and peers asked for, as for an upload.
     package func plan(
-        fileByteCounts: [Int], _ query: [QueryItem]
+        fileByteCounts: [Int], _ query: [QueryItem], after change: ClusterChange? = nil
     ) async throws -> PlanAnswer {
         var request = request(.POST, APIPath.plans, query)
-        request.body = .bytes(
-            try JSONBody.encode(PlanRequest(fileBytes: fileByteCounts.map { UInt64($0) })))
+        var body = PlanRequest(fileBytes: fileByteCounts.map { UInt64($0) })
+        body.change = change
+        request.body = .bytes(try JSONBody.encode(body))
         return try decoded(try await call(request).bytes)
     }
 

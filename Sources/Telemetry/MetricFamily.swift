@@ -41,6 +41,8 @@ package enum MetricFamily: String, CaseIterable, Sendable {
     case deliveries = "ingestd_shard_deliveries_total"
     case codedShards = "ingestd_shards_erasure_coded"
     case fragments = "ingestd_fragments"
+    case usableFree = "ingestd_usable_free_bytes"
+    case usableCapacity = "ingestd_usable_capacity_bytes"
     case toleratedFailures = "ingestd_tolerated_failures"
     case draftBatches = "ingestd_draft_batches_total"
     case draftRequests = "ingestd_draft_requests_total"
@@ -119,6 +121,9 @@ package enum MetricFamily: String, CaseIterable, Sendable {
         case .deliveries: "Replicas and fragments delivered by uploads, by source: stream or spool."
         case .codedShards: "Shards in the cluster that have fragments."
         case .fragments: "Erasure-coded fragments on this peer."
+        case .usableFree:
+            "Content that still fits in the cluster with the best protection of this peer's default redundancy."
+        case .usableCapacity: "Content that would fit with that protection if all disks were empty."
         case .toleratedFailures:
             "Further failures that every readable shard survives, by domain: host, zone and, with disks, disk. -1 without such shards."
         case .draftBatches: "Batches that this peer has written to drafts."

@@ -12,8 +12,10 @@ extension UploadMaker {
     /// - Parameters:
     ///   - token: `nil` without access control.
     ///   - owner: Replaces the token's owner. The caller must have authorized that.
+    ///   - isHypothetical: The cluster need not have enough servers for the erasure code.
     package func options(
-        for parameters: AddParameters, by token: TokenRecord?, owner: String? = nil
+        for parameters: AddParameters, by token: TokenRecord?, owner: String? = nil,
+        isHypothetical: Bool = false
     ) async throws -> UploadOptions {
         let pin = parameters.pin
         guard token?.admits(name: pin.name) != false else {
@@ -38,18 +40,22 @@ extension UploadMaker {
         guard token?.admits(name: options.name) != false else {
             throw CommandRefused(refusal: .catalog(.datasetGone(pin.name)))
         }
-        if options.policy.erasure != nil { try await checkErasure(of: options.policy) }
+        if options.policy.erasure != nil, !isHypothetical {
+            try await checkErasure(of: options.policy)
+        }
         if options.compresses { try BlockCodec.checkAvailable() }
         if pin.compress == false { try await checkDecompression(with: options, by: token) }
         return options
     }
 
     package func options(
-        for pin: PinParameters, by token: TokenRecord?, owner: String? = nil
+        for pin: PinParameters, by token: TokenRecord?, owner: String? = nil,
+        isHypothetical: Bool = false
     ) async throws -> UploadOptions {
         var parameters = AddParameters()
         (parameters.format, parameters.pin) = (.car, pin)
-        return try await options(for: parameters, by: token, owner: owner)
+        return try await options(
+            for: parameters, by: token, owner: owner, isHypothetical: isHypothetical)
     }
 
     func intent(of pin: PinParameters, by token: TokenRecord?) -> AddIntent {
@@ -101,6 +107,7 @@ extension UploadMaker {
             throw Refusal.catalog(.datasetGone(pin.name))
         }
         request.isEdit = parameters.target != nil && state.clusterVersion >= 4
+        request.refusesWeakerPlacement = refusesWeakerPlacement && state.clusterVersion >= 8
         options.request = request
         options = state.bindingDataset(options)
         if parameters.target?.draft != nil {

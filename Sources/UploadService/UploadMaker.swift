@@ -27,11 +27,13 @@ package final class UploadMaker: Sendable {
     let defaults: DefaultRedundancy
     let defaultShardByteLimit: Int
     let compressesByDefault: Bool
+    let refusesWeakerPlacement: Bool
 
     package init(
         peer: CommitEnvironment, client: (any PeerNetwork)?, reader: BlockReader,
         editor: DatasetEditor, owners: Owners, slabs: SlabPool, defaults: DefaultRedundancy,
-        defaultShardByteLimit: Int, compressesByDefault: Bool, log: Logger
+        defaultShardByteLimit: Int, compressesByDefault: Bool, refusesWeakerPlacement: Bool,
+        log: Logger
     ) {
         self.peer = peer
         self.client = client
@@ -41,6 +43,7 @@ package final class UploadMaker: Sendable {
         self.defaults = defaults
         self.defaultShardByteLimit = defaultShardByteLimit
         self.compressesByDefault = compressesByDefault
+        self.refusesWeakerPlacement = refusesWeakerPlacement
         self.log = log
         journalQuota = JournalQuota(peer)
         bases = BaseCatalog(peer: peer, reader: reader)
@@ -71,6 +74,9 @@ package final class UploadMaker: Sendable {
             if parameters.reusesNewestVersion, let expectedByteCount {
                 try await checkRoomBesideBase(for: expectedByteCount, options)
             }
+            if leader == nil {
+                try await checkProtection(of: options.expectedByteCount ?? 0, options)
+            }
             let isIndexed = try await peer.driver.read { $0.clusterVersion >= 2 }
             let session = makeSession(
                 id, options, parameters, token: token, base: base, inherited: inherited,
@@ -79,7 +85,9 @@ package final class UploadMaker: Sendable {
             do {
                 return try await open(session)
             } catch let error as CommandRefused where attempt < Self.baseAttemptLimit {
-                guard case .baseUnavailable = error.refusal else { throw error }
+                guard case .baseUnavailable = error.refusal else {
+                    throw try await explaining(error, byteCount: options.expectedByteCount, options)
+                }
                 attempt += 1
             }
         }
@@ -166,13 +174,10 @@ package final class UploadMaker: Sendable {
 
     /// Refuses a body that would not fit even if it repeated the whole base.
     private func checkRoomBesideBase(for byteCount: Int, _ options: UploadOptions) async throws {
-        guard let base = options.base, !options.compresses else { return }
-        try await refusing {
-            try await peer.driver.read(.applied) { state in
-                guard let reusable = state.liveByteCount(ofLayout: base), byteCount > reusable
-                else { return }
-                try state.checkRoomForUpload(byteCount - reusable, options)
-            }
-        }
+        guard let base = options.base,
+            let reusable = try await peer.driver.read(
+                .applied, { $0.liveByteCount(ofLayout: base) })
+        else { return }
+        try await checkRoom(for: byteCount - reusable, options)
     }
 }

@@ -44,7 +44,7 @@ struct IngestCommand: AsyncParsableCommand {
                 name: "Cluster",
                 subcommands: [
                     StatusCommand.self, HealthCommand.self, PeersCommand.self, DisksCommand.self,
-                    ShardsCommand.self,
+                    CapacityCommand.self, ShardsCommand.self,
                     TokensCommand.self, AuditCommand.self, WorkersCommand.self,
                 ]),
             CommandGroup(

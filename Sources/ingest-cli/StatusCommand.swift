@@ -130,10 +130,19 @@ struct StatusCommand: AsyncParsableCommand {
     }
 
     private func print(_ status: StatusSnapshot) throws {
+        if Console.shared.outputIsTerminal, !service.isJSON, let cid,
+            let lines = status.datasetLines(reference: cid.description)
+        {
+            for line in lines { try Console.shared.printLine(line) }
+            return
+        }
         if let pin = status.pin {
             try print(pin)
         } else {
             try PeerTable.print(status.peers, isJSON: service.isJSON)
+            if Console.shared.outputIsTerminal, !service.isJSON {
+                try Console.shared.printLine("These sizes are raw, including replicas and parity.")
+            }
         }
         if service.isJSON { return }
         for line in status.summaryLines { try Console.shared.printLine(line) }

@@ -100,23 +100,18 @@ struct StatusSnapshot {
                 redundancy.erasure == nil
                     ? "replicas: \(redundancy)" : "erasure code: \(redundancy)")
         }
-        for shared in dataset?.sharedRedundancy ?? [] {
-            let form = shared.erasure == nil ? "replicas" : "erasure code"
-            lines.append("\(form) in effect for shared shards: \(shared)")
-        }
-        if let conversion { lines.append(conversion) }
-        if let count = dataset?.pendingCompressionShards {
-            lines.append("\(count.counting("shard")) still to compress or decompress")
-        }
+        lines += policyLines
         if let tolerated = dataset?.toleratedFailures { lines.append("survives: \(tolerated)") }
         if let tolerated = report?.toleratedFailures, peers.count > 1 || disks.count > 1 {
             lines.append("all readable data survives: \(tolerated)")
         }
+        lines += report?.capacity?.briefLines ?? []
         if let shards {
             lines.append(
-                "\(shards.total.counting("shard")): \(belowMinimum) under-replicated, "
+                "\(shards.total.counting("shard")): \(shards.underReplicated) under-replicated, "
                     + "\(shards.overReplicated) over-replicated"
-                    + (shards.misplaced.map { ", \($0) misplaced" } ?? ""))
+                    + (shards.misplaced.map { ", \($0) misplaced" } ?? "")
+                    + (shards.unavailable > 0 ? ", \(shards.unavailable) unavailable" : ""))
         }
         if let distinct = report?.distinctShards, distinct != shards?.total {
             lines.append(
@@ -127,6 +122,41 @@ struct StatusSnapshot {
             lines.append("quota: \(texts[0]) of \(texts[1]) used")
         }
         return lines + Self.lines(for: usage)
+    }
+
+    /// The status of a dataset or root on a terminal; `nil` for anything else.
+    func datasetLines(reference: String) -> [String]? {
+        guard let dataset, let shards, let health = pin?.health else { return nil }
+        let counts: [ShardState: Int] = [
+            .unavailable: shards.unavailable, .underReplicated: shards.underReplicated,
+            .misplaced: shards.misplaced ?? 0, .overReplicated: shards.overReplicated,
+        ]
+        let size = TransferSummary.size(
+            fileCount: dataset.files.map { Int(clamping: $0) },
+            byteCount: Int(clamping: dataset.logicalBytes))
+        var texts = [
+            "\(reference) is \(health): \(size)", "root \(dataset.root)",
+            TransferSummary.protection(of: dataset),
+        ]
+        texts += policyLines + [ShardState.sentence(for: counts, of: shards.total)]
+        if health != "healthy" {
+            texts.append(
+                "`ingest-cli shards \(reference)` shows which, and `ingest-cli health` has the remedy."
+            )
+        }
+        return texts.flatMap { HealthText.wrapped($0, after: "") }
+    }
+
+    /// Where the stored shards differ from the dataset's policy.
+    private var policyLines: [String] {
+        var lines = (dataset?.sharedRedundancy ?? []).map {
+            "\($0.erasure == nil ? "replicas" : "erasure code") in effect for shared shards: \($0)"
+        }
+        if let conversion { lines.append(conversion) }
+        if let count = dataset?.pendingCompressionShards {
+            lines.append("\(count.counting("shard")) still to compress or decompress")
+        }
+        return lines
     }
 
     static func lines(for usage: [UsageDocument]) -> [String] {

@@ -94,6 +94,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is {{ $value | humanizePercentage }} full"
           description: Remove pins, add capacity or run `ingest-cli rebalance`.
+      - alert: IngestdUsableSpaceLow
+        expr: min(ingestd_usable_free_bytes / (ingestd_usable_capacity_bytes > 0)) < 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Only {{ $value | humanizePercentage }} of the space with full protection is left"
+          description: Run `ingest-cli capacity` to see which server limits it, and to plan an extension.
       - alert: IngestdBehind
         expr: max(ingestd_log_applied_index) - on() group_right() ingestd_log_applied_index > 1000
         for: 5m

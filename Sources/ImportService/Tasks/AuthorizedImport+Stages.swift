@@ -204,20 +204,13 @@ extension AuthorizedImport {
     /// Refuses content that cannot fit even if it has every block of the newest version. The size of
     /// compressed content is not known beforehand.
     private func checkRoom(for byteCount: Int, in destination: EditDestination) async throws {
-        guard !destination.options.compresses else { return }
         var options = destination.options
         // Unlike the plan, the content may not use the reserve.
         options.request?.draft = job.draft.name
-        try await environment.driver.read { [id = job.dataset, options] state in
-            let base = state.version(.latest, of: id).flatMap { state.record(of: $0) }
-            let newByteCount = byteCount - (base?.contentByteCount ?? 0)
-            guard newByteCount > 0 else { return }
-            do throws(Refusal) {
-                try state.checkRoomForUpload(newByteCount, options)
-            } catch {
-                throw CommandRefused(refusal: error)
-            }
+        let reusable = try await environment.driver.read { [id = job.dataset] state in
+            state.version(.latest, of: id).flatMap { state.record(of: $0) }?.contentByteCount ?? 0
         }
+        try await environment.maker.checkRoom(for: byteCount - reusable, options)
     }
 
     private func commit() async throws {

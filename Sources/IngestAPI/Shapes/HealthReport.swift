@@ -31,10 +31,12 @@ package struct HealthReport: Equatable, Sendable, Codable {
     package var summary: HealthSummary?
     /// Present while rebalancing is enabled.
     package var rebalancing: Bool?
+    /// With this peer's default redundancy. Releases up to 0.7.0 omit it.
+    package var capacity: CapacityDocument?
 
     private enum CodingKeys: String, CodingKey {
         case health, quorum, issues, notes, roots, drafts, shards, voters, disks, repair, summary,
-            rebalancing
+            rebalancing, capacity
         case clusterVersion = "cluster_version"
         case distinctShards = "distinct_shards"
         case codedShards = "erasure_coded_shards"

@@ -141,10 +141,10 @@ extension SourceUpload {
         let lease = current.state == nil ? Self.unsavedLease : nil
         var parameters = parameters
         parameters.terms.areNew = predecessor?.passesOnTerms == false
-        let opening = { @Sendable [client, parameters, predecessor] in
+        let opening = { @Sendable [client, parameters, predecessor, notify = context.notify] in
             try await client.openUpload(
                 parameters, format, contentType: contentType, byteCount: byteCount, lease: lease,
-                key: key, continuing: predecessor?.upload)
+                key: key, continuing: predecessor?.upload, warn: { notify("warning: \($0)") })
         }
         // The service reads the index of each inherited shard first.
         let usual = retries.patience

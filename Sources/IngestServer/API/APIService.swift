@@ -43,7 +43,8 @@ package final class APIService: Sendable {
             defaults: DefaultRedundancy(
                 replicaCount: settings.defaultReplicas, erasure: settings.defaultErasure),
             defaultShardByteLimit: settings.defaultShardByteLimit,
-            compressesByDefault: settings.compressesByDefault, log: log)
+            compressesByDefault: settings.compressesByDefault,
+            refusesWeakerPlacement: settings.refusesWeakerPlacement, log: log)
         self.maker = maker
         uploads = OpenUploads(
             maker: maker, lease: settings.uploadLease,
@@ -64,7 +65,7 @@ package final class APIService: Sendable {
             localID: peer.id, driver: driver, liveness: peer.liveness, clock: peer.clock.local,
             isClustered: peer.client != nil, defaultReplicas: settings.defaultReplicas,
             defaultErasure: settings.defaultErasure, shardByteCount: settings.defaultShardByteLimit,
-            etcd: etcd,
+            refusesWeakerPlacement: settings.refusesWeakerPlacement, etcd: etcd,
             tokenFileFailure: settings.tokenFileFailure,
             repairProgress: { repairer?.progress ?? RepairProgress() })
         let collector = MetricsCollector(

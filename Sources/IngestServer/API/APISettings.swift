@@ -12,6 +12,7 @@ package struct APISettings: Sendable {
     package var defaultErasure: ErasureParameters?
     package var defaultShardByteLimit = PinParameters.defaultShardByteLimit
     package var compressesByDefault = false
+    package var refusesWeakerPlacement = false
     /// `nil` disables authentication.
     package var fileTokens: (@Sendable () -> [TokenRecord])?
     /// Why the token file's current contents are not in force.

@@ -6,6 +6,7 @@ import ShardPlanner
 extension HealthModel {
     var placementIssues: [HealthIssue] {
         let down = Array(Set(observed.attachedDisks.map(\.owner)).intersection(offline))
+        if down.isEmpty, !fullServers.isEmpty { return fullServerIssue.map { [$0] } ?? [] }
         let remedy =
             !down.isEmpty
             ? "start \(labels(down)), so that repair can spread the data that was written meanwhile"
@@ -14,6 +15,27 @@ extension HealthModel {
                 + "with `ingest-cli pin update`"
         let condition = "on a shared host or zone, or on a peer that their policy excludes"
         return shardIssue(.misplaced, \.misplaced, condition, remedy: remedy).map { [$0] } ?? []
+    }
+
+    /// A dataset may have another redundancy than the default, for which only the disks tell.
+    private var fullServers: [String] {
+        guard observed.fullServers.isEmpty else { return observed.fullServers }
+        return byPeer(observed.holders).filter { $1.allSatisfy(Self.isNearlyFull) }.map {
+            label($0.key)
+        }
+    }
+
+    private var fullServerIssue: HealthIssue? {
+        let names = CapacityDocument.list(fullServers)
+        let canMove = observed.capacity?.bytesAfterRebalance != nil
+        var issue = shardIssue(
+            .misplaced, \.misplaced, "misplaced (no space on \(names))",
+            remedy: canMove
+                ? "move other files away from \(names); to preview that, run"
+                : "add space to \(names), add a server, or delete data; repair then spreads the shards. To plan that, run",
+            command: canMove ? "ingest-cli rebalance" : "ingest-cli capacity")
+        issue?.isIndependent = true
+        return issue
     }
 
     var placementNotes: [String] {

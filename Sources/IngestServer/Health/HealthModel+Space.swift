@@ -13,12 +13,13 @@ extension HealthModel {
         var issues = byPeer(usable.filter(Self.isNearlyFull)).map { peer, full in
             let isWholePeer = full.count == observed.holders.count { $0.owner == peer }
             let what = isWholePeer ? "peer \(label(peer))" : subject(full, of: peer)
+            let canMove = hasSpare && !full.allSatisfy { observed.unrelievable.contains($0.peer) }
             return HealthIssue(
                 code: .nearlyFull,
                 message: "\(what) \(isWholePeer || full.count == 1 ? "is" : "are") nearly full",
-                remedy: hasSpare
+                remedy: canMove
                     ? "\(waysToFreeSpace), or move files; to preview that, run" : usageStep.remedy,
-                command: hasSpare ? "ingest-cli rebalance" : usageStep.command, peers: [peer],
+                command: canMove ? "ingest-cli rebalance" : usageStep.command, peers: [peer],
                 holders: full)
         }
         if let failure = observed.placementFailure, observed.hasQuorum {
@@ -70,7 +71,7 @@ extension HealthModel {
             + "them with `ingest-cli pin ls --removed` and delete them with `ingest-cli pin rm --now --removed`"
     }
 
-    private static func isNearlyFull(_ member: PeerRecord) -> Bool {
+    static func isNearlyFull(_ member: PeerRecord) -> Bool {
         member.capacityByteCount == 0 || member.spareByteCount < 0
     }
 }

@@ -41,6 +41,7 @@ struct HealthModel {
         report.summary = summary(of: issues)
         report.rebalancing = observed.isRebalancing ? true : nil
         report.disks = diskCounts
+        report.capacity = observed.capacity
         report.distinctShards = observed.distinctShardCount
         report.codedShards = observed.codedShardCount
         return report

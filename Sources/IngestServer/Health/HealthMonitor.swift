@@ -22,6 +22,7 @@ struct HealthMonitor: Sendable {
     private let defaultReplicas: Int
     private let defaultErasure: ErasureParameters?
     private let shardByteCount: Int
+    private let refusesWeakerPlacement: Bool
     private let tokenFileFailure: @Sendable () -> String?
     private let peerProbe: SharedProbe<[PeerID: PeerProbe]>
     private let quorumProbe: SharedProbe<Bool>
@@ -31,7 +32,8 @@ struct HealthMonitor: Sendable {
     init(
         localID: PeerID, driver: any ReplicatedState, liveness: LivenessMonitor, clock: LocalClock,
         isClustered: Bool, defaultReplicas: Int, defaultErasure: ErasureParameters?,
-        shardByteCount: Int, etcd: EtcdProbes, tokenFileFailure: @escaping @Sendable () -> String?,
+        shardByteCount: Int, refusesWeakerPlacement: Bool, etcd: EtcdProbes,
+        tokenFileFailure: @escaping @Sendable () -> String?,
         repairProgress: @escaping @Sendable () -> RepairProgress
     ) {
         self.repairProgress = repairProgress
@@ -42,6 +44,7 @@ struct HealthMonitor: Sendable {
         self.defaultReplicas = defaultReplicas
         self.defaultErasure = defaultErasure
         self.shardByteCount = shardByteCount
+        self.refusesWeakerPlacement = refusesWeakerPlacement
         self.tokenFileFailure = tokenFileFailure
         peerProbe = SharedProbe(
             isSuccess: { $0.values.allSatisfy { $0.failure == nil } },
@@ -80,6 +83,15 @@ struct HealthMonitor: Sendable {
             complete.observeData(in: state)
             return complete
         }
+        // Only a remedy needs the effect of a rebalance, which takes a pass over all placements.
+        let isShort =
+            observed.roots.shards.misplaced > 0
+            || observed.holders.contains(where: HealthModel.isNearlyFull)
+        observed.observeCapacity(
+            try await driver.read { CapacityOutlook($0, withData: isShort) },
+            for: try defaultPolicy(),
+            shardByteCount: shardByteCount,
+            refusesWeaker: refusesWeakerPlacement && observed.clusterVersion >= 8)
         if observed.codedShardCount > 0 || defaultErasure != nil {
             do {
                 try ErasureCodec.checkAvailable()

@@ -62,6 +62,12 @@ struct HealthObservations: Sendable {
     var isReadOnly = false
     var isRebalancing = false
     var placementFailure: PlacementFailure?
+    /// With the default redundancy.
+    var capacity: CapacityDocument?
+    /// The servers or disks that leave no space for a shard with the best protection.
+    var fullServers: [String] = []
+    /// The disks that a rebalance would leave as full as they are.
+    var unrelievable: Set<PeerID> = []
     /// Why the observer cannot load the erasure codec, if the cluster uses it.
     var codecFailure: String?
     var unreadableCompressedData: CompressedData?
@@ -106,6 +112,25 @@ extension HealthObservations {
         waitingUploads = state.waitingUploads.filter { $0.leader == nil }.map {
             UploadStatus($0, in: state)
         }
+    }
+
+    mutating func observeCapacity(
+        _ outlook: CapacityOutlook, for policy: AllocationPolicy, shardByteCount: Int,
+        refusesWeaker: Bool
+    ) {
+        let estimate = CapacityDocument(
+            outlook, for: policy, shardByteCount: shardByteCount, refusesWeaker: refusesWeaker)
+        capacity = estimate
+        if estimate.protectedBytes < shardByteCount { fullServers = estimate.limitedBy }
+        if estimate.refusedBytes != nil, estimate.totalBytes == 0, placementFailure == nil {
+            placementFailure = PlacementFailure(
+                text: "\(Refusal.weakerPlacement)", sparesSmallUploads: true)
+        }
+        guard outlook.hasData else { return }
+        let rebalanced = outlook.rebalanced() ?? outlook.disks
+        unrelievable = Set(
+            zip(outlook.disks, rebalanced).filter { $1.usedByteCount >= $0.usedByteCount }.map(
+                \.0.peer))
     }
 
     /// Adds what depends on the offline holders, so the probes must be complete.

@@ -93,6 +93,8 @@ extension DaemonMetrics {
         self.set(.repairFiles, report.repair?.files ?? 0)
         self.set(.repairBytes, report.repair?.bytes ?? 0)
         self.set(.repairSeconds, report.repair.map { $0.remainingSeconds ?? -1 } ?? 0)
+        self.set(.usableFree, report.capacity?.protectedBytes ?? 0)
+        self.set(.usableCapacity, report.capacity?.bytesIfEmpty ?? 0)
         let tolerated = report.toleratedFailures
         self.set(.toleratedFailures, tolerated?.hosts ?? -1, labels: [("domain", "host")])
         self.set(.toleratedFailures, tolerated?.zones ?? -1, labels: [("domain", "zone")])

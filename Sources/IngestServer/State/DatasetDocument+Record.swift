@@ -2,6 +2,7 @@ import IngestAPI
 import Multiformats
 import Pinset
 import ShardPlanner
+import UploadService
 
 extension DatasetDocument {
     /// Describes a version by its own policy; `nil` once its root has been deleted.
@@ -50,15 +51,6 @@ extension DatasetDocument {
         pendingCompressionShards = pending == 0 ? nil : pending
         toleratedFailures = condition.toleratedFailures.map {
             ToleratedFailures($0)
-        }
-    }
-}
-
-extension RedundancyDocument {
-    fileprivate init(_ redundancy: Redundancy) {
-        switch redundancy {
-        case .replicas(let low, let high): self.init(replicasMin: low, replicasMax: high)
-        case .erasure(let scheme, _): self.init(erasure: scheme.description)
         }
     }
 }

@@ -20,6 +20,8 @@ extension ShardWhy {
         toleratedFailures = state.toleratedFailures(of: record, offline: offline).map {
             ToleratedFailures($0)
         }
+        rule = state.spreadRule(of: record)
+        if state.isMisplaced(record) { misplaced = true }
         cause = decision.cause.map { Cause($0, in: state) }
         do {
             _ = try state.replay(decision)
@@ -48,6 +50,10 @@ extension ShardWhy {
                     "keeps the file that an earlier upload or repair has placed here"
                 case .notAllowed where isRepair != false: "not a candidate for this repair or move"
                 case .chosen where isRepair != false: "chosen for the new file"
+                case .hostUsed where past.hasDisks: "its server already has its share of this shard"
+                case .fuller, .tieLost:
+                    entry.verdict.description.replacing(
+                        "peer", with: past.hasDisks ? "disk" : "peer")
                 default: entry.verdict.description
                 }
             var verdict = PeerVerdict(

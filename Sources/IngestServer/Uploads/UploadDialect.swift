@@ -18,6 +18,7 @@ extension HTTPField.Name {
     static let uploadJoins = HTTPField.Name("Upload-Joins")!
     /// The most streams that one client should send to this peer at a time.
     static let uploadOfflineBytes = HTTPField.Name("Upload-Offline-Bytes")!
+    static let uploadWarning = HTTPField.Name("Upload-Warning")!
     static let uploadStreams = HTTPField.Name("Upload-Streams")!
     static let uploadRenew = HTTPField.Name("Upload-Renew")!
     static let uploadDraftInteropVersion = HTTPField.Name("Upload-Draft-Interop-Version")!

@@ -62,7 +62,8 @@ struct UploadRoutes: Sendable {
             ) { call in
                 try await call.withBody { body in
                     try await maker.checkLog()
-                    return try await plan(body, call.query(), for: call.token)
+                    return try .json(
+                        await PlanRoute(maker: maker).plan(body, call.query(), for: call.token))
                 }
             },
         ]
@@ -222,51 +223,5 @@ struct UploadRoutes: Sendable {
         var total = 0
         for (stream, sealed) in streams { total += await uploads.offset(of: stream) ?? sealed ?? 0 }
         return streams.isEmpty ? nil : total
-    }
-
-    /// Most shards of one plan.
-    private static let plannedShardLimit = 100_000
-
-    /// Where shards would go, decided as for an upload but without reserving anything.
-    private func plan(
-        _ body: [UInt8], _ query: [QueryItem], for token: TokenRecord?
-    ) async throws -> Response {
-        let request = try JSONBody.decode(PlanRequest.self, from: body)
-        let sizes = request.fileBytes.map { Int(clamping: $0) }
-        guard sizes.count <= Self.plannedShardLimit, sizes.allSatisfy({ $0 > 0 }) else {
-            throw Problem(
-                .badParameter,
-                "file_bytes must list at most \(Self.plannedShardLimit) sizes, each at least 1")
-        }
-        let pin = try PinParameters(parsing: query, now: .now)
-        // Without a name no dataset is involved, so a restricted token may plan too.
-        let options = try await maker.options(for: pin, by: pin.name.isEmpty ? nil : token)
-        // The log does not wait for it, nor does who has hung up.
-        var (plan, owners) = try await driver.read { state in
-            (
-                state.planner,
-                Dictionary(uniqueKeysWithValues: state.holders.map { ($0.peer, $0.owner) })
-            )
-        }
-        let upload = UploadID.random()
-        var answer = PlanAnswer(shards: [])
-        answer.shardSize = UInt64(options.shardLimitByteCount ?? 0)
-        if owners.contains(where: { $0 != $1 }) { answer.disks = [] }
-        if options.policy.erasure != nil {
-            answer.erasure = sizes.map {
-                options.policy.redundancy.forShard(fileByteCount: $0).scheme?.description
-            }
-        }
-        var slice = TimeSlice()
-        for (number, byteCount) in sizes.enumerated() {
-            try await slice.yieldIfElapsed()
-            let holders = try plan.place(
-                upload, number: number, fileByteCount: byteCount, policy: options.policy)
-            var seen: Set<PeerID> = []
-            let peers = holders.compactMap { owners[$0] }.filter { seen.insert($0).inserted }
-            answer.shards.append(peers.map(\.description))
-            answer.disks?.append(holders.map(\.description))
-        }
-        return try .json(answer)
     }
 }

@@ -93,7 +93,12 @@ struct UploadsRoute: Sendable {
         guard isAppending else {
             let progress = UploadResource.Progress(
                 offset: 0, length: opening.length, metadata: opening.metadata)
-            return created(id, dialect.fields(progress, lease: uploads.leaseSeconds(opening)))
+            var fields = dialect.fields(progress, lease: uploads.leaseSeconds(opening))
+            if opening.leader == nil, opening.predecessor == nil {
+                fields[.uploadWarning] = try await maker.placementWarning(
+                    for: id, byteCount: opening.length)
+            }
+            return created(id, fields)
         }
         let isFound = given != nil || dialect.knowsResumptionSupported(request)
         if dialect.knowsResumptionSupported(request) {

@@ -189,7 +189,7 @@ struct FetchRun: Sendable {
     private static func code(of error: any Error) -> ErrorCode {
         if let coded = error as? any CodedError { return coded.errorCode }
         switch (error as? CommandRefused)?.refusal {
-        case .noSpace, .tooLittleRoom: return .noSpace
+        case .noSpace, .tooLittleRoom, .weakerPlacement: return .noSpace
         case .tooFewHosts, .tooFewDisks: return .tooFewPeers
         case .tooFewReceipts, .tooFewCopies: return .unavailable
         case .catalog(.versionConflict): return .versionConflict

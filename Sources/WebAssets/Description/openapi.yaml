@@ -330,6 +330,7 @@ paths:
         "201":
           description: The upload was created.
           headers:
+            Upload-Warning: {description: Present if a body of Upload-Length may get a weaker placement for lack of space., schema: {type: string}}
             Location: {schema: {type: string}}
             Upload-Offset: {schema: {type: integer}}
         4XX: *failure
@@ -1745,7 +1746,7 @@ paths:
     post:
       tags: [shards]
       operationId: plan
-      summary: Preview the placement of new shards without reserving space.
+      summary: Show what fits, and preview the placement of new shards without reserving space.
       description: Accepts the pin parameters of /add. With a name, the dataset's policy applies.
       security: [{token: [read, ingest]}]
       requestBody:
@@ -1755,13 +1756,30 @@ paths:
             schema:
               type: object
               required: [file_bytes]
-              properties: {file_bytes: {type: array, maxItems: 100000, items: {type: integer, minimum: 1}}}
+              properties:
+                file_bytes: {type: array, maxItems: 100000, items: {type: integer, minimum: 1}}
+                change:
+                  type: object
+                  description: Assumes other hardware, and also estimates a rebalance. It may be empty. file_bytes must be empty.
+                  properties:
+                    add: {type: array, items: {type: object, required: [server, count, bytes], properties: {server: {type: string}, count: {type: integer}, bytes: {type: integer}, zone: {type: string}}}}
+                    without: {type: array, description: 'Servers, peers, or disks as PEER:PATH.', items: {type: string}}
       responses:
         "200":
           description: The peers selected for each shard, and their disks if any peer has disks.
           content:
             application/json:
-              schema: {type: object, properties: {shards: &holderLists {type: array, items: {type: array, items: {type: string}}}, disks: *holderLists, erasure: {type: array, description: 'The code of each shard, or null for replicas', items: {type: [string, 'null']}}, shard_size: {type: integer, description: 'The shard size limit that the upload would get; 0 for none'}}}
+              schema:
+                type: object
+                properties:
+                  shards: &holderLists {type: array, items: {type: array, items: {type: string}}}
+                  disks: *holderLists
+                  erasure: {type: array, description: 'The code of each shard, or null for replicas', items: {type: [string, 'null']}}
+                  shard_size: {type: integer, description: 'The shard size limit that the upload would get; 0 for none'}
+                  capacity: {$ref: '#/components/schemas/Capacity'}
+                  tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
+                  weaker_shards: {type: integer, description: The shards that would survive less because a server is full.}
+                  servers: {type: array, description: Raw space. Absent for a token that may not see the cluster., items: {type: object, required: [name, disks, capacity_bytes, used_bytes, added_bytes]}}
         4XX: *failure
         5XX: *unable
 
@@ -2360,6 +2378,21 @@ components:
                     fragment: {type: integer, description: From 0 with data before parity. Absent for a replica.}
                     file: {type: string, description: The CID in the name of the fragment file.}
                     disk: {type: object, required: [id, path], description: The disk of that peer. Absent for its data directory.}
+    Capacity:
+      type: object
+      description: The content that still fits with one redundancy. GET /health/report has it for the default redundancy.
+      required: [redundancy, tiers, message, limited_by, bytes_if_empty]
+      properties:
+        redundancy: {type: object}
+        tiers:
+          type: array
+          description: What fits with the best protection, and then in addition with each weaker one.
+          items: {type: object, required: [bytes, tolerated_failures], properties: {bytes: {type: integer}, tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}}}
+        message: {type: string}
+        limited_by: {type: array, description: The servers or disks that end the first tier while others have space., items: {type: string}}
+        bytes_after_rebalance: {type: integer, description: 'The first tier after a rebalance, if that was estimated and is clearly larger.'}
+        bytes_if_empty: {type: integer}
+        refused_bytes: {type: integer, description: The further space that cluster.refuse-weaker-placement excludes.}
     ToleratedFailures:
       type: object
       description: Further failures that leave the data readable in the worst case. Absent if it is already unreadable.

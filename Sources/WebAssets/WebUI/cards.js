@@ -53,7 +53,7 @@ function peerCard(peer) {
     link(address({ page: "peers", peer: peer.id, ...scenario() }), peer.name,
       { "data-key": peer.id, "aria-current": String(view.peer === peer.id) }),
     usageBar(peer.storage),
-    peer.state === "up" ? `${bytes(usableSpace(peer))} free` : make("strong", { class: "alarm" }, peer.state),
+    peer.state === "up" ? `${bytes(usableSpace(peer))} free, raw` : make("strong", { class: "alarm" }, peer.state),
     peer.maintenance_until && " · maintenance",
     peer.isVoter && " · voter",
     peer.storage.failed_disks > 0 && [" · ", make("strong", { class: "alarm" }, counted(peer.storage.failed_disks, "failed disk"))],
@@ -73,5 +73,6 @@ function diskTile(disk) {
   };
   return make("button", attributes,
     make("span", { class: "label" }, disk.label),
+    make("span", { class: "label size" }, bytes(disk.capacity_bytes).replace(/(\d\d)\.\d+/, "$1")),
     DISK_SYMBOLS[disk.state] ?? make("span", { class: "label" }, `${Math.floor(share * 100)}%`));
 }

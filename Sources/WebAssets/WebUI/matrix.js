@@ -13,11 +13,15 @@ const STATES = {
   under_replicated: { symbol: "▲", label: "under-replicated" },
   unavailable: { symbol: "✕", label: "unavailable" },
   over_replicated: { symbol: "●", label: "over-replicated" },
+  misplaced: { symbol: "◆", label: "misplaced" },
 };
 const CELLS = {
   replica: "replica", data: "data fragment", parity: "parity fragment", several: "number of files on the server",
   lost: "peer offline", damaged: "corrupt or missing",
 };
+
+/** The API has a field of its own for a misplaced shard. */
+const stateOf = ({ state, misplaced }) => (misplaced && ["healthy", "over_replicated"].includes(state) ? "misplaced" : state);
 
 /** The first shard of the page that contains a shard. */
 export const pageStart = (position) => position - position % PAGE_SIZE;
@@ -25,7 +29,7 @@ export const pageStart = (position) => position - position % PAGE_SIZE;
 /** @param highlighted CIDs of the selected file's shards, or null. */
 export function showShards({ shards, shard_count: total, from }, peers, highlighted) {
   render("pager", [from, total], () => (total > PAGE_SIZE || from > 0) && pager(from, total));
-  const rows = shards.map((shard) => ({ ...shard, isHighlighted: highlighted?.has(shard.cid) }));
+  const rows = shards.map((shard) => ({ ...shard, state: stateOf(shard), isHighlighted: highlighted?.has(shard.cid) }));
   render("shards", [rows, peerKeys(peers), Boolean(highlighted)], () =>
     (view.table ? shardTable(rows) : withLegend(matrix(rows, matrixRows(peers), highlighted), rows)));
 }

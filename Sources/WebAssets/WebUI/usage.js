@@ -2,8 +2,9 @@
 import { list } from "./api.js";
 import { usageBar } from "./cards.js";
 import { columnTable } from "./columns.js";
-import { element, facts, note, render } from "./dom.js";
+import { element, facts, make, note, render } from "./dom.js";
 import { bytes, counted } from "./format.js";
+import { useHealth } from "./health.js";
 import { use } from "./resources.js";
 import { space, usableSpace } from "./servers.js";
 
@@ -17,15 +18,23 @@ const COLUMNS = {
   quota: { title: "Quota", isNumber: true, content: (row) => (row.quota_bytes == null ? "–" : bytes(row.quota_bytes)) },
 };
 
+function whatFits({ message, limited_by: limits, bytes_after_rebalance: rebalanced }) {
+  const names = limits.slice(0, 4).join(", ") + (limits.length > 4 ? ` and ${limits.length - 4} more` : "");
+  return make("p", {}, make("strong", {}, message), names && ` The space on ${names} limits this.`,
+    rebalanced && ` After a rebalance, ${bytes(rebalanced)} would fit.`);
+}
+
 export function showUsage(peers) {
   const sum = (value) => peers.reduce((total, peer) => total + value(peer), 0);
   const storage = Object.fromEntries(["capacity_bytes", "used_bytes", "reserved_bytes"]
     .map((name) => [name, sum((peer) => peer.storage[name])]));
   const { capacity, used, share } = space(storage);
   const free = sum(usableSpace);
-  render("capacity", [storage, free], () => [
+  const usable = useHealth().value?.capacity;
+  render("capacity", [storage, free, usable], () => [
+    usable && whatFits(usable),
     usageBar(storage),
-    facts({ Capacity: bytes(capacity), Used: `${bytes(used)} (${Math.floor(share * 100)}%)`, Available: bytes(free) }),
+    facts({ "Raw capacity": bytes(capacity), "Raw used": `${bytes(used)} (${Math.floor(share * 100)}%)`, "Raw free": bytes(free) }),
   ]);
   // A token that is restricted to datasets may not list them.
   const owners = use("usage", () => list("/usage")).value ?? [];

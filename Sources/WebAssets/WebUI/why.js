@@ -1,7 +1,7 @@
 // The side panel that explains a shard's placement.
 import { get } from "./api.js";
 import { cell, element, failure, fill, make, note, table } from "./dom.js";
-import { bytes, date, holder, holderName, peerName, tolerance } from "./format.js";
+import { bytes, compareText, date, holder, holderName, peerName, tolerance } from "./format.js";
 import { setView, view } from "./view.js";
 
 let shown = "";
@@ -22,7 +22,10 @@ export async function showWhy(peers) {
 }
 
 function explanation(why, peers) {
+  const verdicts = (why.disk_verdicts ?? why.verdicts).toSorted((a, b) => compareText(holderName(a), holderName(b)));
   return [
+    why.misplaced && make("p", {}, make("strong", { class: "alarm" }, "This shard is misplaced.")),
+    why.rule && make("p", {}, `The rule: ${why.rule}.`),
     make("h3", {}, why.erasure ? `Current fragments (erasure ${why.erasure})` : "Current replicas"),
     make("p", {}, why.holders.map(holder).join(", ") || "None"),
     why.tolerated_failures && note(`Survives ${tolerance(why.tolerated_failures)}.`),
@@ -32,7 +35,7 @@ function explanation(why, peers) {
     why.history_error
       ? make("p", {}, `Chosen: ${why.chosen.map((id) => peerName(peers, id)).join(", ")}. `,
         `The reasons are not available: ${why.history_error}.`)
-      : table([why.disk_verdicts ? "Disk" : "Peer", "Verdict at that time"], (why.disk_verdicts ?? why.verdicts).map((row) =>
+      : table([why.disk_verdicts ? "Disk" : "Peer", "Verdict at that time"], verdicts.map((row) =>
         make("tr", {}, cell(holderName(row)), cell(row.verdict)))),
   ];
 }

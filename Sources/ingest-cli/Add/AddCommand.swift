@@ -71,7 +71,10 @@ struct AddCommand: AsyncParsableCommand {
                 + "roots in argument order."))
     var jobs = 1
 
-    @Flag(help: "Print the root, shards and planned peers without uploading.")
+    @Flag(
+        help:
+            "Print the root, where the shards would go and what they would survive, without uploading."
+    )
     var dryRun = false
 
     @Flag(help: "Compute the CIDs locally, without a service.")
@@ -122,7 +125,7 @@ struct AddCommand: AsyncParsableCommand {
                     let plan = DryRun(
                         parameters: parameters, client: client, context: context,
                         policy: target.entry?.policy,
-                        isJSON: service.isJSON)
+                        isJSON: service.isJSON, isSummary: style.isSummary)
                     return try await plan.run(inputs, bar: bar, SourceFlags.report)
                 }
             } else {

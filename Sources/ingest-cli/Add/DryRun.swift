@@ -12,6 +12,8 @@ struct DryRun {
     let context: UploadContext
     let policy: CatalogEntry.Policy?
     let isJSON: Bool
+    /// Omits the list of shards.
+    let isSummary: Bool
 
     /// - Parameter report: Tells what was left out; whether that makes the plan partial.
     /// - Returns: Whether one was.
@@ -31,11 +33,12 @@ struct DryRun {
             var plan = try sink.finish(root: root.cid)
             let placement = try await place(&plan)
             let byteCount = plan.shards.reduce(0) { $0 + $1.fileByteCount }
-            if context.mayUseStreams(for: input, newByteCount: byteCount) {
+            if !isSummary, context.mayUseStreams(for: input, newByteCount: byteCount) {
                 Console.notify(
                     "the shards are estimates: each stream of an upload fills shards of its own")
             }
             try print(plan, placement, version.map { VersionReport($0.summary) })
+            if let warning = placement.warning { Console.shared.warn(warning) }
         }
         return isPartial
     }
@@ -118,6 +121,7 @@ struct DryRun {
                 JSONBody.encode(PlanDocument(plan, placement, version)))
         }
         try Console.shared.printLine("root         \(plan.root)")
+        if isSummary { return try summarize(plan, placement.answer, version) }
         for line in version?.lines(isDryRun: true) ?? ["cluster DAG  \(plan.clusterDAG)"] {
             try Console.shared.printLine(line)
         }
@@ -139,6 +143,32 @@ struct DryRun {
         try Console.shared.printLine(
             "\(plan.shards.count) \(plan.shards.count == 1 ? "shard" : "shards"), "
                 + "\(ByteCountText.text(plan.payloadByteCount)); nothing was sent")
+        // The standard output of a pipe keeps its released lines.
+        for line in forecast(placement.answer) { Console.shared.printError(line) }
+    }
+
+    private func summarize(_ plan: ShardPlan, _ answer: PlanAnswer, _ version: VersionReport?)
+        throws
+    {
+        let size =
+            "\(ByteCountText.text(plan.payloadByteCount)) in \(plan.shards.count.grouped("new shard")); nothing was sent"
+        for line in (version?.lines(isDryRun: true) ?? []) + [size] + forecast(answer) {
+            try Console.shared.printLine(line)
+        }
+    }
+
+    /// Each server's use afterwards, and what the new shards would survive.
+    private func forecast(_ answer: PlanAnswer) -> [String] {
+        guard let capacity = answer.capacity, let tolerated = answer.toleratedFailures else {
+            return []
+        }
+        let table =
+            answer.servers.map { [""] + UseBar.table(of: $0, isPlan: true).shownLines } ?? []
+        let survived = tolerated.phrase(
+            insteadOf: capacity.tiers.first?.toleratedFailures ?? tolerated)
+        return table + [
+            "With \(capacity.redundancy.phrase), the new data would survive \(survived)."
+        ]
     }
 }
 
@@ -147,6 +177,16 @@ private struct PlannedPlacement {
     var answer = PlanAnswer(shards: [])
     var peerNames: [String: String] = [:]
     var diskNames: [String: String] = [:]
+
+    var warning: String? {
+        guard let count = answer.weakerShards, count > 0, let capacity = answer.capacity else {
+            return nil
+        }
+        let full =
+            capacity.limitedBy.isEmpty ? "" : " on \(CapacityDocument.list(capacity.limitedBy))"
+        return
+            "\(count.grouped) of \(answer.shards.count.grouped("shard")) would be misplaced for lack of space\(full); see ingest-cli capacity"
+    }
 
     func holdersText(ofShard index: Int) -> String {
         guard index < answer.shards.count else { return "-" }
@@ -182,14 +222,19 @@ private struct PlanDocument: Encodable {
     var clusterDAG: String?
     var version: VersionReport?
     var shards: [Shard]
+    var toleratedFailures: ToleratedFailures?
+    var servers: [ServerUse]?
 
     enum CodingKeys: String, CodingKey {
-        case root, shards, version
+        case root, shards, version, servers
+        case toleratedFailures = "tolerated_failures"
         case clusterDAG = "cluster_dag"
     }
 
     init(_ plan: ShardPlan, _ placement: PlannedPlacement, _ version: VersionReport?) {
         self.version = version
+        toleratedFailures = placement.answer.toleratedFailures
+        servers = placement.answer.servers
         root = plan.root.description
         clusterDAG = version == nil ? plan.clusterDAG.description : nil
         shards = plan.shards.enumerated().map { index, shard in

@@ -29,7 +29,11 @@ struct DiskTable {
         }
         if disks.count > 1 {
             table.add(
-                ["total", "", "", disks.count.counting("disk"), ""] + Self.usage(of: disks)
+                [
+                    "total", "", "",
+                    disks.count.counting("disk") + (Console.shared.outputIsTerminal ? ", raw" : ""),
+                    "",
+                ] + Self.usage(of: disks)
                     + (showsEncryption ? [""] : []))
         }
         let faults = disks.compactMap { disk in
@@ -61,10 +65,4 @@ struct DiskTable {
 
 extension DiskDocument {
     var label: String { peerText(id, name) }
-}
-
-/// Where a file is: a peer as in `peerText`, or `PEER:PATH` for a disk.
-func holderText(_ id: String, _ name: String?, _ disk: DiskReference?) -> String {
-    guard let disk else { return peerText(id, name) }
-    return "\(name.flatMap { $0.isEmpty ? nil : $0 } ?? id):\(disk.path)"
 }

@@ -38,11 +38,15 @@ struct DisksCommand: AsyncParsableCommand {
                     return
                 }
                 try DiskTable(disks).lines.forEach(Console.shared.printLine)
-                if disks.contains(where: { $0.repairFiles != nil }),
-                    let repair = try await client.healthReport()?.repair
-                {
+                let isRepairing = disks.contains { $0.repairFiles != nil }
+                guard isRepairing || Console.shared.outputIsTerminal,
+                    let report = try await client.healthReport()
+                else { return }
+                if isRepairing, let repair = report.repair {
                     try Console.shared.printLine(repair.line)
                 }
+                guard Console.shared.outputIsTerminal else { return }
+                for line in report.capacity?.briefLines ?? [] { try Console.shared.printLine(line) }
             }
         }
     }

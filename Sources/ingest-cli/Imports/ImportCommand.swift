@@ -113,9 +113,15 @@ struct ImportCommand: AsyncParsableCommand {
         try await service.withDatasetClient { client in
             let target = try await client.editTarget(
                 arguments[arguments.count - 1], isOwn: true, draft: nil)
+            let policy =
+                try [QueryItem(name: "name", value: target.location.name)]
+                + storageFlags.queryItems()
+            // The next request reports whatever makes this one fail.
+            let capacity =
+                detach ? nil : try? await client.plan(fileByteCounts: [], policy).capacity
             let job = try await client.startImport(source, query(for: target))
-            guard detach else { return try await output.follow(job, client, service) }
-            try service.report(job, as: job.id)
+            if detach { return try service.report(job, as: job.id) }
+            try await output.follow(job, client, service, capacity: capacity)
         }
     }
 

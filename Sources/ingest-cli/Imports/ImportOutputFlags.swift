@@ -16,13 +16,17 @@ struct ImportOutputFlags: ParsableArguments {
     @Flag(inversion: .prefixedNo, help: "Show progress. Default: only on a terminal.")
     var progress: Bool?
 
-    func follow(_ started: ImportDocument, _ client: ServiceClient, _ service: ServiceOptions)
+    /// - Parameter capacity: What fitted before the import began.
+    func follow(
+        _ started: ImportDocument, _ client: ServiceClient, _ service: ServiceOptions,
+        capacity: CapacityDocument? = nil
+    )
         async throws
     {
         let job: ImportDocument
         do {
             defer { Console.shared.removeBar() }
-            job = try await wait(for: started, client)
+            job = try await wait(for: started, client, capacity)
         } catch {
             Console.notify(
                 "the import continues; follow it with ingest-cli imports watch \(started.id)")
@@ -87,7 +91,9 @@ struct ImportOutputFlags: ParsableArguments {
         return ProgressText.speed(rate, secondsLeft: left)
     }
 
-    private func wait(for started: ImportDocument, _ client: ServiceClient) async throws
+    private func wait(
+        for started: ImportDocument, _ client: ServiceClient, _ capacity: CapacityDocument?
+    ) async throws
         -> ImportDocument
     {
         var (job, delay) = (started, Duration.milliseconds(20))
@@ -105,6 +111,9 @@ struct ImportOutputFlags: ParsableArguments {
                 let current = try await client.importJob(job.id)
                 if !current.state.isFinal, let error = current.error, error != job.error {
                     Console.notify("retrying: \(error)")
+                }
+                if job.bytes == 0, let warning = capacity?.warning(forByteCount: current.bytes) {
+                    Console.shared.warn(warning)
                 }
                 job = current
                 retries.noteProgress()

@@ -64,3 +64,9 @@ func peerText(_ id: String, _ name: String?) -> String {
     guard let name, !name.isEmpty else { return id }
     return "\(name) (…\(id.suffix(8)))"
 }
+
+/// Where a file is: a peer as in `peerText`, or `PEER:PATH` for a disk.
+func holderText(_ id: String, _ name: String?, _ disk: DiskReference?) -> String {
+    guard let disk else { return peerText(id, name) }
+    return "\(name.flatMap { $0.isEmpty ? nil : $0 } ?? id):\(disk.path)"
+}

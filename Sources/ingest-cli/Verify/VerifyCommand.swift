@@ -114,7 +114,8 @@ struct VerifyCommand: AsyncParsableCommand {
         var table = try await client.shardTable(root.description)
         if let name, table.hasOtherLayouts == true {
             // The name may be another owner's, or mean a newer version by now.
-            let named = try await client.shardTable(usedBy: name, owner: rootOptions.owner)
+            let named = try await client.shardTable(
+                client.shardSource(of: name, owner: rootOptions.owner))
             if named.root == table.root { table = named }
         }
         var blocks = Blocks(client: client, root: root)

@@ -11,6 +11,7 @@ extension APISettings {
         defaultErasure = configuration.erasure
         defaultShardByteLimit = configuration.shardByteLimit
         compressesByDefault = configuration.compresses
+        refusesWeakerPlacement = configuration.refusesWeakerPlacement
         if configuration.s3.address != nil { s3Credentials = s3.credentials }
         fetch = configuration.fetch
         lockLimit = configuration.lockLimit

@@ -114,6 +114,7 @@ struct DaemonConfiguration: Sendable {
     /// The shard size limit for uploads that specify none.
     var shardByteLimit = PinParameters.defaultShardByteLimit
     var compresses = false
+    var refusesWeakerPlacement = false
     /// How long a peer or disk must be down before its shards are repaired.
     var gracePeriod: Duration
     var machineName: String
@@ -221,6 +222,7 @@ struct DaemonConfiguration: Sendable {
         erasure = try values.erasure()
         shardByteLimit = try values.shardByteLimit()
         compresses = try values.flag(.compress)
+        refusesWeakerPlacement = try values.flag(.refuseWeakerPlacement)
         if cluster != nil || !storesShards || !disks.paths.isEmpty {
             copyCount = try values.integer(.copies, in: 1...ReplicationFactors.maximum)
             gracePeriod = try values.gracePeriod()

@@ -187,6 +187,12 @@ struct Setting: Sendable {
             spread evenly over hosts and zones. disk applies if some peer sets it and none sets
             host. Empty: follow the other peers, or else host; disk on a standalone daemon.
             """)
+    static let refuseWeakerPlacement = Setting(
+        name: "cluster.refuse-weaker-placement", defaultValue: "false",
+        help: """
+            Refuse an upload through this peer with 507 if, because a server is full, it would not
+            survive the loss of a server or zone. A server that is only down causes no refusal.
+            """)
     static let maxVersion = Setting(
         name: "cluster.max-version", defaultValue: "",
         help: """
@@ -286,7 +292,8 @@ struct Setting: Sendable {
         clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdUser, etcdPasswordFile,
         etcdCompact, etcdClientListen,
         etcdPeerListen, etcdQuota, peerListen, advertise,
-        copies, erasure, shardSize, compress, failureDomain, maxVersion, keptCommands, gracePeriod,
+        copies, erasure, shardSize, compress, failureDomain, refuseWeakerPlacement, maxVersion,
+        keptCommands, gracePeriod,
         repairRate,
         disks, capacity,
         headroom, scrubRate, scrubPeriod, memory,

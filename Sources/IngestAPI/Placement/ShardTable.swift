@@ -165,6 +165,10 @@ package struct ShardWhy: Equatable, Sendable, Codable {
     package var toleratedFailures: ToleratedFailures?
     /// The background job that made the decision; `nil` for an upload, or if it was not recorded.
     package var cause: Cause?
+    /// The limits that apply to the shard's files, in a sentence. Releases up to 0.7.0 omit it.
+    package var rule: String?
+    /// Present only if true.
+    package var misplaced: Bool?
 
     package struct Cause: Equatable, Sendable, Codable {
         /// Such as `repair`, `drain` or `rebalance`.
@@ -209,7 +213,8 @@ package struct ShardWhy: Equatable, Sendable, Codable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case shard, upload, number, chosen, verdicts, refusal, holders, erasure, cause
+        case shard, upload, number, chosen, verdicts, refusal, holders, erasure, cause, rule,
+            misplaced
         case toleratedFailures = "tolerated_failures"
         case chosenDisks = "chosen_disks"
         case diskVerdicts = "disk_verdicts"
@@ -239,41 +244,5 @@ package struct ShardWhy: Equatable, Sendable, Codable {
         self.inputDigest = inputDigest
         self.isReplayedEqually = isReplayedEqually
         self.refusal = refusal
-    }
-}
-
-/// The body of `POST /plans`: shards that somebody would like to add.
-package struct PlanRequest: Equatable, Sendable, Codable {
-    /// The length of each shard's file, in order.
-    package var fileBytes: [UInt64]
-
-    private enum CodingKeys: String, CodingKey {
-        case fileBytes = "file_bytes"
-    }
-
-    package init(fileBytes: [UInt64]) {
-        self.fileBytes = fileBytes
-    }
-}
-
-/// The answer: where each of them would go if they were all there were. Nothing is reserved.
-package struct PlanAnswer: Equatable, Sendable, Codable {
-    /// IDs of the peers of each shard, in order.
-    package var shards: [[String]]
-    /// IDs of the disks of each shard, as in `GET /disks`; absent without disks.
-    package var disks: [[String]]?
-    /// The erasure code of each shard, or `nil` for one that is small enough for replicas. Absent
-    /// without a code.
-    package var erasure: [String?]?
-    /// The shard size limit that an upload would get, or 0 for none. Releases up to 0.3.0 omit it.
-    package var shardSize: UInt64?
-
-    private enum CodingKeys: String, CodingKey {
-        case shards, disks, erasure
-        case shardSize = "shard_size"
-    }
-
-    package init(shards: [[String]]) {
-        self.shards = shards
     }
 }

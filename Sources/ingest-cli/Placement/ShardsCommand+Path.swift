@@ -2,6 +2,9 @@ import IngestAPI
 import IngestClient
 
 extension ShardsCommand.List {
+    /// A terminal gets a summary of more shards.
+    private static let listedShardLimit = 8
+
     /// Lists the shards that hold blocks of a file or subtree.
     func printPlacement(of path: ContentPath, from client: ServiceClient) async throws {
         let placement = try await client.placement(in: path.root, path: path.names)
@@ -14,8 +17,12 @@ extension ShardsCommand.List {
                 path.root, numbers: (numbers.min() ?? 0)...(numbers.max() ?? 0))
             let used = Set(placement.shards.map(\.cid))
             table.shards.removeAll { !used.contains($0.cid) }
-            if map {
-                try ShardMap.print([table], peerCount: try await client.peers().count)
+            table.shardCount = table.shards.count
+            if isSummary, map || table.shards.count > Self.listedShardLimit {
+                try await summarize(
+                    [("the shards of \(root?.description ?? "")", table)], from: client)
+            } else if map {
+                try await printSigns(of: [table], from: client)
             } else {
                 try Self.table(of: placement, holders: table).print()
             }

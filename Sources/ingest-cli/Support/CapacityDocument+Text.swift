@@ -1,0 +1,29 @@
+import IngestAPI
+import ShardPlanner
+
+extension CapacityDocument {
+    /// What fits with the best protection, and what limits it.
+    var briefLines: [String] {
+        let rebalance = bytesAfterRebalance.map {
+            "After `rebalance`, \(ByteCountText.text($0)) would fit."
+        }
+        let second = [limitMessage, rebalance].compactMap(\.self).joined(separator: " ")
+        return Self.wrapped([message] + (second.isEmpty ? [] : [second]))
+    }
+
+    /// What happens to further data.
+    var weakerLines: [String] {
+        // The last few shards of a full cluster can each have their own tolerance.
+        var texts = tiers.dropFirst().filter { $0.bytes > totalBytes / 100 }.map {
+            "A further \(ByteCountText.text($0.bytes)) would survive \($0.toleratedFailures.phrase(insteadOf: tiers[0].toleratedFailures))."
+        }
+        if refusedBytes != nil {
+            texts.append("Further uploads are refused (cluster.refuse-weaker-placement).")
+        }
+        return Self.wrapped(texts)
+    }
+
+    private static func wrapped(_ texts: [String]) -> [String] {
+        texts.flatMap { HealthText.wrapped($0, after: "") }
+    }
+}

@@ -1,0 +1,38 @@
+import IngestAPI
+import ShardPlanner
+
+/// Draws how full a disk or server is.
+enum UseBar {
+    private static let width = 10
+
+    /// `████▌      45 %`.
+    static func text(used: Int, of capacity: Int) -> String {
+        let share = capacity > 0 ? min(1, Double(used) / Double(capacity)) : 1
+        let halves = Int((share * Double(2 * width)).rounded())
+        let bar = String(repeating: "█", count: halves / 2) + (halves % 2 == 1 ? "▌" : "")
+        let percent = "\(Int(share * 100)) %"
+        return bar + String(repeating: " ", count: width + 6 - bar.count - percent.count) + percent
+    }
+
+    /// - Parameter isPlan: Shows what a plan adds, in place of the free space.
+    static func table(of servers: [ServerUse], isPlan: Bool) -> TextTable {
+        let head =
+            ["SERVER", "DISKS", "RAW SIZE"]
+            + (isPlan ? ["ADDED", "USE AFTERWARDS"] : ["RAW FREE", "USE"])
+        var table = TextTable(head)
+        table.rightAligned = [1, 2, 3]
+        table.terminalLayout = TerminalLayout(columns: head, elastic: ["SERVER"])
+        for server in servers {
+            let amount =
+                isPlan ? server.addedBytes : max(0, server.capacityBytes - server.usedBytes)
+            table.add([
+                server.name, "\(server.disks)", ByteCountText.text(server.capacityBytes),
+                ByteCountText.text(amount),
+                server.disks == 0
+                    ? "down or draining"
+                    : text(used: server.usedBytes + server.addedBytes, of: server.capacityBytes),
+            ])
+        }
+        return table
+    }
+}
