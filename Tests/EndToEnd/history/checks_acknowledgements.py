@@ -179,7 +179,45 @@ def a_rerun_stores_again_what_was_removed_since(bench):
     daemon.stop()
 
 
+@expects_errors(CORRUPTION, DISK_FAULTS)
+@mark('ci')
+def a_rerun_stores_again_what_has_become_unreadable(bench):
+    """The first run is killed before it sees its commit."""
+    source, files = source_of(bench, 'source', 34)
+    with server(bench, 6, '--erasure', '2+1', environment=SETTINGS) as daemon:
+        link = Link(daemon.api.port)
+        arrived, passes = hold_completion(link, b'Upload-Root: ')
+        client, words = Client(bench, API('127.0.0.1', link.port)), ['add', '--name', 'data', source]
+        command = client.start(*words)
+        eventually(arrived.is_set, 'the upload does not reach its end')
+        command.process.send_signal(signal.SIGSTOP)
+        passes.set()
+        eventually(lambda: daemon.api.get_lines('/catalog') and not daemon.api.get_lines('/uploads'), 'no commit')
+        command.process.kill()
+        command.process.communicate()
+        failed = fail_holders(daemon, 8)
+        client.run(*words)
+        daemon.expect_files('data', files)
+        restore(daemon, failed)
+
+
+@expects_errors(CORRUPTION)
+@mark('ci')
+def a_lost_shard_of_nodes_is_salvaged_from_the_index(bench):
+    source, files = source_of(bench, 'source', 34)
+    with server(bench, 2, '--copies', 1, environment=SETTINGS) as daemon:
+        client = Client(bench, daemon.api)
+        shards = daemon.api.get_json('/shards/' + client.add('--name', 'data', source))['shards']
+        nodes = min(shards, key=lambda shard: shard['file_bytes'])
+        path, = (path for disk in daemon.disks for path in disk.path.glob(f'shards/{nodes["cid"]}*'))
+        path.unlink()
+        client.run('scrub', '--start', '--wait', status=tuple(range(5)))
+        client.run('status', 'data', '--wait', '2m')
+        daemon.expect_files('data', files)
+
+
 CHECKS = [
+    a_rerun_stores_again_what_has_become_unreadable, a_lost_shard_of_nodes_is_salvaged_from_the_index,
     s3_acknowledges_no_object_on_failed_disks, the_client_sends_the_shards_of_failed_disks_again,
     the_client_sends_the_shards_of_its_streams_again, an_import_commits_no_data_on_failed_disks,
     a_rerun_stores_again_what_was_removed_since]
