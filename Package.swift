@@ -32,6 +32,7 @@ let package = Package(
     targets: [
         // C modules
         .target(name: "CShims", dependencies: ["CLibcrypto"]),
+        .systemLibrary(name: "CFileSystems"),
         .systemLibrary(
             name: "CLibcrypto", pkgConfig: "libcrypto", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(name: "CZlib", pkgConfig: "zlib", providers: [.apt(["zlib1g-dev"])]),
@@ -125,7 +126,8 @@ let package = Package(
         .target(
             name: "ReplicatedLog",
             dependencies: [
-                "AsyncSupport", "EtcdClient", "Multiformats", "PeerRuntime", "Pinset", "PosixIO",
+                "AsyncSupport", "CFileSystems", "EtcdClient", "Multiformats", "PeerRuntime",
+                "Pinset", "PosixIO",
                 "ShardPlanner",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "GRDB", package: "GRDB.swift"),
@@ -252,7 +254,8 @@ let package = Package(
         .target(
             name: "IngestClient",
             dependencies: [
-                "AsyncSupport", "DatasetIndex", "FileImport", "ImportPipeline", "Importer",
+                "AsyncSupport", "CFileSystems", "DatasetIndex", "FileImport", "ImportPipeline",
+                "Importer",
                 "IngestAPI", "Multiformats", "PosixIO", "ShardPlanner", "Spill", "Unpacking",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "NIOCore", package: "swift-nio"),

@@ -64,6 +64,7 @@ package final class StateStore: Sendable {
         configuration.maximumReaderCount = 2
         // Statements carry request IDs and names: keep them out of error texts.
         configuration.publicStatementArguments = false
+        try createSideFilesInPlace(of: path)
         let pool = try DatabasePool(path: path, configuration: configuration)
         try pool.writeWithoutTransaction { db in
             try checkFormat(db, path: path)

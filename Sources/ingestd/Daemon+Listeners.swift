@@ -22,6 +22,7 @@ extension Daemon {
                 let text = address?.description ?? "?"
                 if listener.setting.name == Setting.listen.name {
                     log.notice("listening", metadata: ["address": "\(text)"])
+                    ServiceManager.notifyReady(log: log)
                 } else {
                     log.notice("listener started", metadata: [listener.setting.name: "\(text)"])
                 }

@@ -186,7 +186,8 @@ final class Daemon: Sendable {
                 beforeLeaving: { [etcd = cluster?.managed, peer] in
                     try await etcd?.leave(by: peer.driver)
                 },
-                whenReady: { ready.continuation.finish() }))
+                whenReady: { ready.continuation.finish() },
+                whenJoining: { [log] in ServiceManager.notifyReady(log: log) }))
         if let cluster, let responder {
             services.append(
                 try peerServer(cluster, responder) { places.continuation.yield($0) })

@@ -72,6 +72,8 @@ struct RunCommand: AsyncParsableCommand {
     var replaceStorage = false
 
     func run() async throws {
+        // Tools send it to request a reload, which happens by itself when a file changes.
+        signal(SIGHUP, SIG_IGN)
         ProcessTuning.sizeEventLoops()
         OpenFileLimit.raise()
         // Before the first fsync, which creates its timer.

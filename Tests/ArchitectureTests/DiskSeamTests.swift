@@ -50,6 +50,7 @@ struct DiskSeamTests {
             "Zstandard/ZstdLibrary.swift: guard let address = dlsym(handle, name) else { throw loaderError() }",
             "IngestServer/Content/KuboContentRoutes.swift: try await listing.write(to: $0, opening: open)",
             "ingestd/Configuration/DiskList.swift: let start = path.hasPrefix(\"/\") ? \"\" : FileManager.default.currentDirectoryPath + \"/\"",
+            "IngestAPI/Placement/ShardListing.swift: bytes.withUnsafeMutableBytes { key.write(to: $0) }",
             "UploadService/Base/ReusableKeys.swift: key.write(to: space)",
             "UploadService/UploadMaker+Handover.swift: section.key.write(to: space)",
         ],
@@ -78,6 +79,13 @@ struct DiskSeamTests {
             "ReplicatedLog/StateStore.swift: try pool.writeWithoutTransaction { db in",
             "ReplicatedLog/StateStore+Syncing.swift: try pool.writeWithoutTransaction { try $0.execute(sql: \"PRAGMA synchronous = NORMAL\") }",
         ],
+        "empty files that SQLite would create next": [
+            "ReplicatedLog/StateStore+CopyOnWrite.swift: let number = Glibc.open(side, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)",
+            "ReplicatedLog/StateStore+CopyOnWrite.swift: guard ioctl(number, cfs_set_flags(), &flags) == 0 else {",
+        ],
+        "only reads the list of a process's children": [
+            "FileImport/Producer.swift: guard let file = fopen(\"/proc/\\(process)/task/\\(process)/children\", \"re\") else {"
+        ],
         "only reads the mount table": [
             "ClusterCore/Disks/StoragePool.swift: let mounts = try? FileHandle(forReadingAtPath: \"/proc/self/mounts\")?.readToEnd()"
         ],
@@ -100,7 +108,7 @@ struct DiskSeamTests {
     /// The seam itself, which also brings back what a power cut takes; and what the client writes for its user.
     private static let exempt = [
         "PosixIO/DiskUndo.swift", "PosixIO/DiskFault.swift", "PosixIO/InjectedFaults.swift",
-        "IngestClient/Download/Directory+Writing.swift",
+        "IngestClient/Download/Directory+Writing.swift", "IngestClient/Output/FileAccess.swift",
     ]
 
     @Test func changesOfTheDiskPassTheSeam() throws {

@@ -13,6 +13,7 @@ x-environment: &environment
   INGESTD_INIT_SECRET: ${CLUSTER_SECRET:?generate it with openssl rand -hex 32}
   INGESTD_INIT_TOKEN: ${ADMIN_TOKEN:?generate it with openssl rand -hex 32}
   INGESTD_CLUSTER_COPIES: "2"
+  INGESTD_DATA_MEMORY: 512MiB
   # For separate disks, add volumes such as "/mnt/d1:/mnt/d1", owned by user 10001, to each service, and set:
   # INGESTD_STORAGE_DISKS: /mnt/d1,/mnt/d2
 

@@ -53,6 +53,7 @@ spec:
       terminationGracePeriodSeconds: 90
       securityContext:
         runAsNonRoot: true
+        seccompProfile: {type: RuntimeDefault}
         fsGroup: 10001
         # The default policy makes keys group-readable on every mount, which the daemon rejects.
         fsGroupChangePolicy: OnRootMismatch
@@ -65,6 +66,9 @@ spec:
       containers:
         - name: ingestd
           image: ingestd
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           env:
             - name: INGESTD_PEER_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -15,8 +15,8 @@ extension DiskWatch {
             do throws(IdentityError) {
                 isPresent = try StorageID.load(from: path) == storageID
             } catch {
-                // Errors such as a lack of descriptors say nothing about the directory.
-                if case .io = error { return }
+                // One unreadable file does not condemn the directory, so its shard folder decides.
+                if case .io = error { isPresent = true }
             }
             if isPresent { return try Self.checkShardFolder(in: path) }
             throw DiskOffline(

@@ -98,7 +98,7 @@ package final class LivenessMonitor: Sendable {
         }
     }
 
-    func isMember() async throws -> Bool {
+    package func isMember() async throws -> Bool {
         try await driver.read { [id] in $0.member(id) != nil }
     }
 
