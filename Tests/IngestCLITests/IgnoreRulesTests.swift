@@ -12,6 +12,15 @@ struct IgnoreRulesTests {
     }
 
     @Test(arguments: [
+        ("#recycle", "\\#recycle"), ("./results", "/results"),
+        ("raw//./notes.txt", "/raw/notes.txt"),
+        ("!./a/", "!/a/"), ("cache//", "cache/"), ("*.csv", "*.csv"), ("\\#a", "\\#a"), (".", "."),
+    ])
+    func anArgumentIsReadAsMeant(argument: String, line: String) {
+        #expect(IgnoreRules.line(forArgument: Array(argument.utf8)) == Array(line.utf8))
+    }
+
+    @Test(arguments: [
         ("*.o", "a.o", true), ("*.o", "dir/a.o", true), ("*.o", "a.os", false),
         ("/a", "a", true), ("/a", "dir/a", false),
         ("dir/a", "dir/a", true), ("dir/a", "other/dir/a", false),

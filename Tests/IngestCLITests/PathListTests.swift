@@ -34,6 +34,21 @@ struct PathListTests {
         #expect(try meant(bytes) == ["a", "b"])
     }
 
+    @Test func namesOfOneCharacterAreNotTakenForUTF16() throws {
+        #expect(try meant(Array("0\01\02\0".utf8)) == ["0", "1", "2"])
+    }
+
+    @Test(arguments: ["\r\n", ""])
+    func mixedEncodingsAreRefused(ending: String) {
+        let bytes = Array("a.txt\r\n".utf8) + "raw/b.txt\(ending)".utf8.flatMap { [$0, 0] }
+        #expect(throws: (any Error).self) { try parse(bytes) }
+    }
+
+    @Test(arguments: ["\\", "/,", "\"/\""])
+    func aStraySeparatorDoesNotSelectEverything(line: String) throws {
+        #expect(try !parse(Array(line.utf8)).lines[0].spellings.contains([]))
+    }
+
     @Test func aLineAlsoMeansExactlyWhatItSays() throws {
         let line = try #require(try parse(Array(" a\\b,\n".utf8)).lines.first)
         #expect(line.spellings.first == [Array(" a\\b,".utf8)])

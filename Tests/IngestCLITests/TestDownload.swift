@@ -10,6 +10,8 @@ struct TestDownload {
 
     var settings = Download.Settings()
     var sizes = Streams.Sizes()
+    var mayDelete = true
+    var notify: NoticeHandler = { _ in }
     private let supply: any BlockSupply
     private let meter: ProgressMeter
     private let onOmitted: ((OmittedPath) -> Void)?
@@ -39,7 +41,7 @@ struct TestDownload {
     func update(_ root: CID, _ path: String, _ update: UpdateSettings = UpdateSettings())
         async throws -> Int?
     {
-        try await run(root, path) { try await $0.update($1, update) }
+        try await run(root, path) { try await $0.update($1, update) { mayDelete } }
     }
 
     /// Lines such as `extra a/`, of a comparison or of the plan of an update.
@@ -50,7 +52,7 @@ struct TestDownload {
             guard let update else {
                 return try await download.compare(with: destination, includesHidden: false)
             }
-            return try await download.planUpdate(of: destination, update)
+            return try await download.planUpdate(of: destination, update) { mayDelete }
         }
         var lines: [String] = []
         try found.replay {
@@ -63,9 +65,8 @@ struct TestDownload {
         let streams = try Streams(
             supply, count: settings.streamCount, keepsGoing: settings.keepsGoing, meter: meter,
             sizes: sizes)
-        return Download(try UnixFSItem(root, await streams.block(root, nil)), streams, settings) {
-            _ in
-        }
+        return Download(
+            try UnixFSItem(root, await streams.block(root, nil)), streams, settings, notify: notify)
     }
 
     private func run<Value>(

@@ -1,5 +1,6 @@
 import Foundation
 import Multiformats
+import Synchronization
 import Testing
 
 @testable import FileImport
@@ -12,6 +13,7 @@ struct UpdateModelTests {
         case file(String)
         case symlink(String)
         case directory
+        case fifo
     }
 
     private typealias Tree = [String: Node]
@@ -108,6 +110,75 @@ struct UpdateModelTests {
         }
     }
 
+    @Test(.serialized, arguments: seeds)
+    func anUpdateDoesWhatItsPlanSays(seed: UInt64) async throws {
+        var random = Generator(state: seed)
+        let (source, copy, outside) = (
+            try TemporaryDirectory(), try TemporaryDirectory(), try TemporaryDirectory()
+        )
+        let store = MemoryBlocks()
+        for _ in 0..<6 {
+            for _ in 0..<8 { try edit(source, names: ["a", "b", "c"], outside, &random) }
+            for _ in 0..<5 {
+                try edit(copy, names: ["a", "b", "c", "d", ".dot"], outside, &random)
+            }
+            // It fails if the name is taken.
+            if random.pick([true, false]) {
+                _ = mkfifo(copy.path + random.pick(["/a", "/b/a", "/d"]), 0o600)
+            }
+            let (root, stored) = (
+                try await store.add(FileTree(source, "chunker=size-48")), try read(source.path)
+            )
+            let patterns: [[String]] = [
+                [], [], [], ["a"], ["/b/a", "/c/b"], ["c/"], ["/a/*"], ["*", "!b"],
+            ]
+            let (included, excluded) = (random.pick(patterns), random.pick(patterns))
+            let selection = EntrySelection(
+                included: IgnoreRules(lines: included.map { Array($0.utf8) }),
+                excluded: IgnoreRules(lines: excluded.map { Array($0.utf8) }))
+            let update = UpdateSettings(
+                deletes: random.pick([true, true, false]),
+                includesHidden: random.pick([true, false]))
+            var omitted: [String] = []
+            let notices = Mutex("")
+            var download = TestDownload(store, selection: selection) { omitted.append("\($0)") }
+            download.mayDelete = random.pick([true, true, false])
+            download.notify = { text in notices.withLock { $0 += text } }
+            let before = try read(copy.path)
+            let mode: mode_t = random.pick([0o600, 0o750])
+            for case (let path, .file) in before {
+                try #require(chmod(copy.path + "/" + path, mode) == 0)
+            }
+
+            let plan = try await download.differences(root, copy.path, planning: update)
+            let plannedOmissions = exchange(&omitted, with: [])
+            let deletedCount = try await download.update(root, copy.path, update)
+
+            let after = try read(copy.path)
+            // A plan omits the new directories that only lead to selected entries.
+            let changes = differences(after, before, includesHidden: true).filter { line in
+                plan.contains(line) || !line.hasPrefix("missing") || !line.hasSuffix("/")
+                    || !plan.contains { $0.hasPrefix(line) }
+            }
+            #expect(plan.sorted() == changes, "\(included) \(excluded)")
+            #expect(omitted == plannedOmissions)
+            #expect(before.allSatisfy { $1 != .fifo || after[$0] == .fifo })
+            for case (let path, .file) in before {
+                guard case .file = after[path] else { continue }
+                var status = stat()
+                #expect(
+                    lstat(copy.path + "/" + path, &status) == 0 && status.st_mode & 0o777 == mode)
+            }
+            guard update.deletes, !update.includesHidden, deletedCount != nil,
+                (included + excluded).isEmpty
+            else { continue }
+            let isKept = after.keys.contains {
+                stored[$0] == nil && !isHidden($0) && after[$0 + "/.dot"] != nil
+            }
+            #expect(notices.withLock { $0.contains("--hidden") } == isKept)
+        }
+    }
+
     @Test(arguments: UInt64(1)...4)
     func concurrentUpdatesLeaveOneOfTheirVersions(seed: UInt64) async throws {
         var random = Generator(state: seed)
@@ -152,15 +223,19 @@ struct UpdateModelTests {
         return result
     }
 
-    private func differences(_ stored: Tree, _ local: Tree) -> [String] {
-        Set(stored.keys).union(local.keys).filter { stored[$0] != local[$0] && !isHidden($0) }
-            .flatMap { path in
-                let sides = [("missing", stored[path]), ("extra", local[path])].filter { $1 != nil }
-                if sides.count == 2, sides.allSatisfy({ $1 != .directory }) {
-                    return ["content \(path)"]
-                }
-                return sides.map { "\($0) \(path)\($1 == .directory ? "/" : "")" }
-            }.sorted()
+    private func differences(_ stored: Tree, _ local: Tree, includesHidden: Bool = false)
+        -> [String]
+    {
+        Set(stored.keys).union(local.keys).filter {
+            stored[$0] != local[$0] && (includesHidden || !isHidden($0))
+        }
+        .flatMap { path in
+            let sides = [("missing", stored[path]), ("extra", local[path])].filter { $1 != nil }
+            if sides.count == 2, sides.allSatisfy({ $1 != .directory }) {
+                return ["content \(path)"]
+            }
+            return sides.map { "\($0) \(path)\($1 == .directory ? "/" : "")" }
+        }.sorted()
     }
 
     // MARK: Files
@@ -208,6 +283,7 @@ struct UpdateModelTests {
             case S_IFLNK:
                 tree[prefix + name] = .symlink(
                     try FileManager.default.destinationOfSymbolicLink(atPath: path))
+            case S_IFIFO: tree[prefix + name] = .fifo
             case S_IFDIR:
                 tree[prefix + name] = .directory
                 tree.merge(try read(path, prefix: prefix + name + "/")) { first, _ in first }

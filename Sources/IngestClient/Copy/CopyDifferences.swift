@@ -1,4 +1,5 @@
 import Multiformats
+import Synchronization
 
 /// A path at which a local copy is not like the stored tree.
 package struct CopyDifference: Equatable, Sendable {
@@ -20,9 +21,16 @@ package struct CopyDifference: Equatable, Sendable {
 /// The result of a comparison. It need not fit in memory.
 package final class CopyDifferences: Sendable {
     private let log = PathLog()
+    private let omitsFinalChanges = Atomic(false)
 
-    func add(_ kind: CopyDifference.Kind, _ path: [[UInt8]], isDirectory: Bool) throws {
-        try log.add(path, [kind.rawValue, isDirectory ? 1 : 0])
+    /// Drops what an update does only if it may delete.
+    func omitFinalChanges() { omitsFinalChanges.store(true, ordering: .relaxed) }
+
+    /// - Parameter isFinal: An update makes this change with its deletions.
+    func add(
+        _ kind: CopyDifference.Kind, _ path: [[UInt8]], isDirectory: Bool, isFinal: Bool = false
+    ) throws {
+        try log.add(path, [kind.rawValue, isDirectory ? 1 : 0, isFinal ? 1 : 0])
     }
 
     /// Passes on the differences, sorted by path. Call it once.
@@ -31,7 +39,9 @@ package final class CopyDifferences: Sendable {
             guard let kind = CopyDifference.Kind(rawValue: try cursor.byte()) else {
                 throw ByteCursorError()
             }
-            try body(CopyDifference(path: path, kind: kind, isDirectory: cursor.byte() == 1))
+            let (isDirectory, isFinal) = (try cursor.byte() == 1, try cursor.byte() == 1)
+            if isFinal, omitsFinalChanges.load(ordering: .relaxed) { return }
+            try body(CopyDifference(path: path, kind: kind, isDirectory: isDirectory))
         }
     }
 }

@@ -39,7 +39,8 @@ final class CopyUpdate: DifferenceHandler {
         for file in postponed.withLock({ $0 }) {
             do {
                 let parent = try OpenedDirectory(
-                    file.entry.path.dropLast(), in: root, keepsTime: file.keepsParentTime)
+                    file.entry.path.dropLast(), in: root, keepsTime: file.keepsParentTime,
+                    streams.copySync)
                 try await withCleanup(parent.close) {
                     try await save(file.entry, nil, replacing: nil, in: parent.directory)
                 }
@@ -47,6 +48,7 @@ final class CopyUpdate: DifferenceHandler {
                 try restorer.omissions.omit(file.entry.path, after: error)
             }
         }
+        if let warning = extras.keptDirectories.warning { restorer.notify(warning) }
         return count
     }
 
@@ -56,6 +58,7 @@ final class CopyUpdate: DifferenceHandler {
         _ entry: TreeTraversal.Entry, _ item: UnixFSItem?, local: FileStatus?,
         in parent: CopyDirectory
     ) async throws {
+        if let local { try parent.directory.checkIsReplaceable(entry.name, local) }
         if local?.kind == .directory,
             try await streams.onDisk({ try self.postpone(entry, in: parent) })
         {
@@ -78,6 +81,7 @@ final class CopyUpdate: DifferenceHandler {
             try restorer.omissions.settingAttributes(of: entry.path) {
                 try file.apply(item.metadata)
             }
+            try streams.copySync.add(file, in: parent.directory)
         }
     }
 
@@ -113,12 +117,13 @@ final class CopyUpdate: DifferenceHandler {
             mtime: item.node.mtime)
         guard !wanted.isEmpty else { return try await compare() }
         try await withCleanup {
-            try await streams.onDisk { [omissions = restorer.omissions] in
+            try await streams.onDisk { [omissions = restorer.omissions, streams] in
                 let directory = try parent.directory.openDirectory(entry.name)
                 guard try !wanted.matches(directory.file.loadStatus()) else { return }
                 try omissions.settingAttributes(of: entry.path) {
                     try ResumedDirectories.ifOwner { try directory.apply(wanted) }
                 }
+                try streams.copySync.add(directory.file, in: directory)
             }
         } after: {
             try await compare()
@@ -160,11 +165,18 @@ final class CopyUpdate: DifferenceHandler {
         if let local, local.kind == .file, node.isFile, !node.links.isEmpty {
             base = try await streams.openCopy(entry.name, local, in: parent)
         }
+        var access: FileAccess?
+        if let local, local.kind == .file, node.isFile {
+            access = try await streams.onDisk {
+                try FileAccess(parent.openToVerify(entry.name, local))
+            }
+        }
         let resumes = restorer.resumes && item.cumulativeByteCount > streams.sizes.subtree
         let output = try await restorer.openOutput(
             item, as: entry.name, in: parent, resumes: resumes)
         do {
-            try await restorer.fill(output, with: item, entry.path, scope, held, base: base)
+            try await restorer.fill(
+                output, with: item, entry.path, scope, held, base: base, keeping: access)
             try await streams.onDisk {
                 if node.isDirectory, scope == .searched,
                     try parent.openDirectory(output.name).isEmpty

@@ -36,7 +36,8 @@ final class Deletions: Sendable {
                     let siblings = entries.prefix { $0.path.dropLast() == first.path.dropLast() }
                     entries = entries.dropFirst(siblings.count)
                     let parent = try OpenedDirectory(
-                        first.path.dropLast(), in: root, keepsTime: first.keepsParentTime)
+                        first.path.dropLast(), in: root, keepsTime: first.keepsParentTime,
+                        streams.copySync)
                     let result = Result {
                         try Self.delete(siblings, in: parent.directory, omissions)
                     }
@@ -80,14 +81,17 @@ final class Deletions: Sendable {
 struct OpenedDirectory: Sendable {
     let directory: Directory
     private let attributes: EntryMetadata
+    private let sync: CopySync
 
-    init(_ path: ArraySlice<[UInt8]>, in root: Directory, keepsTime: Bool) throws {
+    init(_ path: ArraySlice<[UInt8]>, in root: Directory, keepsTime: Bool, _ sync: CopySync) throws
+    {
         let directory = try root.openDirectory(path: path)
         let status = try directory.file.loadStatus()
         let isReadOnly = status.permissions & 0o700 != 0o700
         let time = UnixFSTime(
             seconds: status.modifiedSeconds, nanoseconds: status.modifiedNanoseconds)
         self.directory = directory
+        self.sync = sync
         attributes = EntryMetadata(
             mode: isReadOnly ? status.permissions : nil, mtime: keepsTime ? time : nil)
         guard isReadOnly else { return }
@@ -98,5 +102,6 @@ struct OpenedDirectory: Sendable {
 
     func close() throws {
         try ResumedDirectories.ifOwner { try directory.apply(attributes) }
+        try sync.add(directory.file, in: directory)
     }
 }

@@ -1,5 +1,6 @@
 import FileImport
 import PosixIO
+import Synchronization
 
 /// Lists the differences of a copy, and changes nothing.
 struct DifferenceListing: DifferenceHandler {
@@ -12,7 +13,7 @@ struct DifferenceListing: DifferenceHandler {
     let differences = CopyDifferences()
     private let traversal: TreeTraversal
     private let omissions: OmissionLog
-    private let extras: ExtraEntries
+    let extras: ExtraEntries
     private let purpose: Purpose
 
     init(
@@ -29,15 +30,23 @@ struct DifferenceListing: DifferenceHandler {
         _ entry: TreeTraversal.Entry, _ item: UnixFSItem?, local: FileStatus?,
         in parent: CopyDirectory
     ) async throws {
-        guard let local else { return try await listMissing(entry) }
-        let isDirectory = item?.node.isDirectory == true
-        guard isDirectory || local.kind == .directory else {
+        guard let local else {
+            try await listMissing(entry)
+            return
+        }
+        if case .update = purpose { try parent.directory.checkIsReplaceable(entry.name, local) }
+        if local.kind == .directory {
+            let isFinal = try await traversal.streams.onDisk {
+                try listReplacedDirectory(entry, in: parent)
+            }
+            return try differences.add(.missing, entry.path, isDirectory: false, isFinal: isFinal)
+        }
+        guard item?.node.isDirectory == true else {
             return try differences.add(.content, entry.path, isDirectory: false)
         }
-        if entry.choice.directoryScope != .searched || !isDirectory {
-            try await traversal.streams.onDisk { try listReplaced(entry, local, in: parent) }
+        if try await listMissing(entry) {
+            try differences.add(.extra, entry.path, isDirectory: false)
         }
-        try await listMissing(entry)
     }
 
     func attributesDiffer(
@@ -71,12 +80,18 @@ struct DifferenceListing: DifferenceHandler {
     }
 
     /// Lists all selected entries of a directory as missing.
+    ///
+    /// - Returns: Whether it has any.
+    @discardableResult
     func listEntries(of item: UnixFSItem, at path: [[UInt8]], _ scope: EntrySelection.Scope)
-        async throws
+        async throws -> Bool
     {
+        let hasEntries = Atomic(false)
         let visit = TreeTraversal.Visit(path: path, scope: scope) { entry, _ in
             do {
-                if !entry.choice.isSkipped { try await listMissing(entry) }
+                if !entry.choice.isSkipped, try await listMissing(entry) {
+                    hasEntries.store(true, ordering: .relaxed)
+                }
             } catch {
                 try omissions.omit(entry.path, after: error)
             }
@@ -84,36 +99,41 @@ struct DifferenceListing: DifferenceHandler {
             try omissions.omit(path, after: $0)
         }
         try await traversal.visit(item, nil, visit)
+        return hasEntries.load(ordering: .relaxed)
     }
 
-    private func listMissing(_ entry: TreeTraversal.Entry) async throws {
+    /// - Returns: Whether an update would create the entry.
+    @discardableResult
+    private func listMissing(_ entry: TreeTraversal.Entry) async throws -> Bool {
         let directory = try await traversal.directory(entry)
-        guard traversal.selection.take(entry, isDirectory: directory != nil) else { return }
-        if directory == nil || entry.choice.directoryScope != .searched {
-            try differences.add(.missing, entry.path, isDirectory: directory != nil)
-        }
-        if let directory {
-            try await listEntries(of: directory, at: entry.path, entry.choice.directoryScope)
-        }
+        guard traversal.selection.take(entry, isDirectory: directory != nil) else { return false }
+        let isSelected = directory == nil || entry.choice.directoryScope != .searched
+        if isSelected { try differences.add(.missing, entry.path, isDirectory: directory != nil) }
+        guard let directory else { return true }
+        return try await listEntries(of: directory, at: entry.path, entry.choice.directoryScope)
+            || isSelected
     }
 
-    /// Lists a local entry whose name the stored tree has with another type.
-    private func listReplaced(
-        _ entry: TreeTraversal.Entry, _ local: FileStatus, in parent: CopyDirectory
-    )
-        throws
+    /// Lists a local directory in the place of a stored file.
+    ///
+    /// - Returns: Whether the file has to wait for deletions.
+    private func listReplacedDirectory(_ entry: TreeTraversal.Entry, in parent: CopyDirectory)
+        throws -> Bool
     {
-        if case .update(let deletes) = purpose, local.kind == .directory {
-            if try parent.directory.openDirectory(entry.name).isEmpty {
-                return try differences.add(.extra, entry.path, isDirectory: true)
-            }
-            return try extras.clear(entry.path, in: parent, deletes: deletes, list)
+        guard case .update(let deletes) = purpose else {
+            try extras.visitAnyName(entry.path, in: parent.directory, parent.scope, list)
+            return false
         }
-        try extras.visitAnyName(entry.path, in: parent.directory, parent.scope, list)
+        if try parent.directory.openDirectory(entry.name).isEmpty {
+            try differences.add(.extra, entry.path, isDirectory: true)
+            return false
+        }
+        try extras.clear(entry.path, in: parent, deletes: deletes, list)
+        return true
     }
 
     private func list(_ found: ExtraEntries.Found) throws {
         if found.isKept, case .update = purpose { return }
-        try differences.add(.extra, found.path, isDirectory: found.isDirectory)
+        try differences.add(.extra, found.path, isDirectory: found.isDirectory, isFinal: true)
     }
 }

@@ -19,16 +19,25 @@ extension Download {
     package func compare(with local: Destination, includesHidden: Bool) async throws
         -> CopyDifferences
     {
-        try await list(local, includesHidden: includesHidden, for: .comparison)
+        try await list(local, includesHidden: includesHidden, for: .comparison).differences
     }
 
     /// Lists what `update` would change.
-    package func planUpdate(of destination: Destination, _ update: UpdateSettings) async throws
+    package func planUpdate(
+        of destination: Destination, _ update: UpdateSettings, mayDelete: () -> Bool = { true }
+    ) async throws
         -> CopyDifferences
     {
-        try await list(
+        let listing = try await list(
             destination, includesHidden: update.includesHidden,
             for: .update(deletes: update.deletes))
+        if finishes(update, mayDelete) {
+            if let warning = listing.extras.keptDirectories.warning { notify(warning) }
+        } else {
+            notify("warning: nothing would be deleted, because not every path can be saved")
+            listing.differences.omitFinalChanges()
+        }
+        return listing.differences
     }
 
     /// Makes the destination equal to the stored file or directory.
@@ -58,7 +67,7 @@ extension Download {
             try await withCleanup(turn.end) {
                 try await compare(destination, traversal, update)
                 try turn.check()
-                if !settings.deletes || omissions.isEmpty && mayDelete() {
+                if finishes(settings, mayDelete) {
                     deletedCount = try await update.finish(in: destination.parent)
                 }
             }
@@ -68,11 +77,17 @@ extension Download {
             throw error
         }
         if root == nil { PartialName.removeAbandoned(in: destination.parent, notify: notify) }
-        try root?.finish()
+        try root?.finish(streams.copySync)
+        try await streams.onDisk { try streams.copySync.flush() }
         await traversal.records?.save(
             stamping: destination.parent, streams,
             isComplete: omissions.isEmpty && traversal.selection.included.isEmpty)
         return deletedCount
+    }
+
+    /// Whether an update makes its final changes, once all entries have been visited.
+    private func finishes(_ settings: UpdateSettings, _ mayDelete: () -> Bool) -> Bool {
+        !settings.deletes || omissions.isEmpty && mayDelete()
     }
 
     /// - Returns: `false` if another update has created the directory meanwhile.
@@ -90,14 +105,14 @@ extension Download {
 
     private func list(
         _ local: Destination, includesHidden: Bool, for purpose: DifferenceListing.Purpose
-    ) async throws -> CopyDifferences {
+    ) async throws -> DifferenceListing {
         let traversal = makeTraversal(for: local)
         let listing = DifferenceListing(
             traversal, omissions, includesHidden: includesHidden, for: purpose)
         if item.node.isDirectory, local.existingDirectory == nil {
             try local.parent.checkIsFree(local.name)
             try await listing.listEntries(of: item, at: [], traversal.selection.rootScope)
-            return listing.differences
+            return listing
         }
         // The records of files that differ stay, because the copy may be of another version.
         try await withCleanup {
@@ -105,7 +120,7 @@ extension Download {
         } after: {
             try await compare(local, traversal, listing)
         }
-        return listing.differences
+        return listing
     }
 
     private func compare(

@@ -1,5 +1,6 @@
 import FileImport
 import PosixIO
+import Synchronization
 
 /// Finds the local entries that a stored tree lacks, and decides which of them are spared.
 ///
@@ -13,6 +14,33 @@ struct ExtraEntries: Sendable {
         let isKept: Bool
     }
 
+    /// The directories that stay because of their dotfiles.
+    final class KeptDirectories: Sendable {
+        private static let namedCount = 5
+
+        /// A lock, because entries are visited concurrently.
+        private let found = Mutex<(first: [String], count: Int)>(([], 0))
+
+        var warning: String? {
+            let (first, count) = found.withLock { $0 }
+            guard count > 0 else { return nil }
+            let rest = count > first.count ? " and \(count - first.count) more" : ""
+            return "warning: the version lacks \(first.joined(separator: ", "))\(rest), where "
+                + "dotfiles remain; add --hidden to delete those too"
+        }
+
+        fileprivate func add(_ path: [[UInt8]]) {
+            found.withLock {
+                $0 = (
+                    Array(
+                        ($0.first + ["\(RawPath(names: path))/"]).sorted().prefix(Self.namedCount)),
+                    $0.count + 1
+                )
+            }
+        }
+    }
+
+    let keptDirectories = KeptDirectories()
     private let selection: EntrySelection
     private let includesHidden: Bool
     private let clientDirectories: [FileStatus]
@@ -46,7 +74,7 @@ struct ExtraEntries: Sendable {
             try onPartial(name, parent)
             return try parent.loadStatus(name) != nil
         }
-        if name.first == UInt8(ascii: "."), !includesHidden { return true }
+        if isSparedDotfile(name) { return true }
         return try visitAnyName(path, in: parent, scope, report)
     }
 
@@ -85,14 +113,21 @@ struct ExtraEntries: Sendable {
         var isKept = false
         if isDirectory {
             let directory = try parent.openDirectory(name)
+            var hasDotfile = false
             try ListedNames(in: directory).forEachUnclaimed { inner in
+                if isSparedDotfile(inner) { hasDotfile = true }
                 if try visit(path + [inner], in: directory, choice.directoryScope, report) {
                     isKept = true
                 }
             }
             if choice.directoryScope == .searched { return true }
+            if hasDotfile { keptDirectories.add(path) }
         }
         try report(Found(path: path, isDirectory: isDirectory, isKept: isKept))
         return isKept
+    }
+
+    private func isSparedDotfile(_ name: [UInt8]) -> Bool {
+        !includesHidden && name.first == UInt8(ascii: ".") && !PartialName.isPartial(name)
     }
 }

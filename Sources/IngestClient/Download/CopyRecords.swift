@@ -107,6 +107,8 @@ final class CopyRecords: Sendable {
             }
         }
         update { state in
+            // No record may reach the disk before the content that it vouches for.
+            try streams.copySync.flush()
             if !isComplete, let earlier = state.earlier {
                 try earlier.forEachUnreplaced { try state.new?.add($0, $1) }
             }

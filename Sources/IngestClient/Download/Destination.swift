@@ -46,6 +46,21 @@ package struct Destination: Sendable {
             .flatMap { [UInt8(ascii: "/")] + $0 }
     }
 
+    /// For a local path that leads through the existing output directory, the rest, with a leading slash.
+    package func remainder(of local: RawPath) -> RawPath? {
+        // A path that cannot be examined leads nowhere.
+        guard existingDirectory != nil, let own = try? parent.file.loadStatus() else { return nil }
+        let names = local.bytes.split(separator: UInt8(ascii: "/")).filter {
+            $0 != [UInt8(ascii: ".")]
+        }
+        let last = names.dropLast().first { name in
+            let status = try? Directory.current.loadStatus(
+                Array(local.bytes[..<name.endIndex]), followingLinks: true)
+            return status?.device == own.device && status?.inode == own.inode
+        }
+        return last.map { RawPath(bytes: Array(local.bytes[$0.endIndex...])) }
+    }
+
     /// Opens the directory that a stored directory has become.
     func openDirectory() throws -> Directory {
         try existingDirectory == nil ? parent.openDirectory(name) : parent

@@ -1,3 +1,4 @@
+import CFileSystems
 import Glibc
 import Importer
 import PosixIO
@@ -67,7 +68,19 @@ extension Directory {
         guard renameat(file.number, ".", other.file.number, ".") != 0, errno != EXDEV else {
             return false
         }
+        // Within a mount, no rename leaves a Btrfs subvolume or enters another quota project.
+        guard try file.loadStatus().device == other.file.loadStatus().device,
+            inheritedProject == other.inheritedProject
+        else { return false }
         return try loadInheritedGroup() == other.loadInheritedGroup()
+    }
+
+    /// `nil` also where the file system has no projects.
+    private var inheritedProject: UInt32? {
+        var attributes = fsxattr()
+        guard ioctl(file.number, cfs_get_extended_flags(), &attributes) == 0 else { return nil }
+        return attributes.fsx_xflags & UInt32(FS_XFLAG_PROJINHERIT) == 0
+            ? nil : attributes.fsx_projid
     }
 
     private func loadInheritedGroup() throws(IOError) -> gid_t? {
@@ -117,6 +130,10 @@ extension Directory {
         guard try loadStatus(name) == nil else { throw NameTaken(path: shown(name)) }
     }
 
+    func checkIsReplaceable(_ name: [UInt8], _ status: FileStatus) throws {
+        if status.kind == .other { throw SpecialFileInTheWay(path: shown(name)) }
+    }
+
     /// Gives an entry another name, which must be free.
     func rename(_ name: [UInt8], to newName: [UInt8], in target: Directory) throws {
         try target.checkIsFree(newName)
@@ -136,7 +153,19 @@ extension Directory {
     /// Removes a file, a symlink or an empty directory.
     func remove(_ name: [UInt8], isDirectory: Bool) throws(IOError) {
         let flags = isDirectory ? AT_REMOVEDIR : 0
-        try check(withName(name) { unlinkat(file.number, $0, flags) }, "remove", name)
+        do {
+            try check(withName(name) { unlinkat(file.number, $0, flags) }, "remove", name)
+        } catch {
+            // Only the message depends on this listing.
+            guard error.code == ENOTEMPTY, let left = try? openDirectory(name).openNames().next()
+            else { throw error }
+            let cause =
+                left.starts(with: ".nfs".utf8) ? ", a deleted file that a process has open" : ""
+            throw IOError(
+                "remove",
+                "\(shown(name)) (it has \(String(decoding: left, as: UTF8.self))\(cause))",
+                .system(ENOTEMPTY))
+        }
     }
 
     private func rename(_ name: [UInt8], over newName: [UInt8], in target: Directory) throws {
@@ -244,7 +273,13 @@ extension EntryMetadata {
             return false
         }
         guard let mtime else { return true }
-        let resolutions: [UInt32] = [1, 100, 1000, 1_000_000, 1_000_000_000]
+        // FAT has only even seconds. Elsewhere, a whole second less may be another version's time.
+        let isCoarse =
+            mtime.nanoseconds != 0 || status.changedNanoseconds.isMultiple(of: 10_000_000)
+        if isCoarse, status.modifiedNanoseconds == 0, status.modifiedSeconds == mtime.seconds & ~1 {
+            return true
+        }
+        let resolutions: [UInt32] = [1, 100, 1000, 1_000_000, 10_000_000, 1_000_000_000]
         return mtime.seconds == status.modifiedSeconds
             && resolutions.contains { mtime.nanoseconds / $0 * $0 == status.modifiedNanoseconds }
     }

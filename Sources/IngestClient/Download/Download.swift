@@ -121,6 +121,7 @@ package struct Download: Sendable {
         } else {
             try await restorer.restore(item, as: destination.name, in: destination.parent)
         }
+        try await streams.onDisk { try streams.copySync.flush() }
         // Without access to the saved directory, no record could be used either.
         if let records = restorer.traversal.records, let root = try? destination.openDirectory() {
             await records.save(

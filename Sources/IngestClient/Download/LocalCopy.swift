@@ -123,7 +123,12 @@ extension Streams {
     func openCopy(_ name: [UInt8], _ status: FileStatus, in parent: Directory) async throws
         -> LocalCopy
     {
-        try await onDisk { try LocalCopy(parent.openToVerify(name, status), self) }
+        try await onDisk {
+            let file = try parent.openToVerify(name, status)
+            // Another program may have written it only to the page cache.
+            try self.copySync.add(file, in: parent)
+            return try LocalCopy(file, self)
+        }
     }
 
     /// Whether an entry on disk is a file or symlink with the content of `item`.

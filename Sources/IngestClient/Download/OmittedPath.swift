@@ -44,7 +44,7 @@ package struct OmittedPath: Encodable, Equatable, Sendable {
     private static func reason(for error: any Error) -> Reason? {
         switch error {
         case is NameCollision: .collision
-        case is NameTaken, is DirectoryInTheWay: .exists
+        case is NameTaken, is DirectoryInTheWay, is SpecialFileInTheWay: .exists
         case is UnsupportedContent, is DAGReadError, VerificationError.badEntryName: .unsupported
         case let error as IOError where !fatalCodes.contains(error.code ?? 0): .unwritable
         default: nil
@@ -69,5 +69,15 @@ struct DirectoryInTheWay: Error, CustomStringConvertible {
     var description: String {
         "\(path) is a file in this version, but the local directory is not empty; move it away, or "
             + "use --delete, which spares excluded paths and, without --hidden, dotfiles"
+    }
+}
+
+/// An update would have to replace a device, a FIFO or a socket.
+struct SpecialFileInTheWay: Error, CustomStringConvertible {
+    let path: String
+
+    var description: String {
+        "\(path) is a device, FIFO or socket, which an update does not replace; move it away or "
+            + "exclude it, or write into it with ingest-cli cat"
     }
 }

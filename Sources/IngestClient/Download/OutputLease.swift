@@ -58,7 +58,9 @@ final class OutputLease: Sendable {
 
     func release() throws {
         renewals.cancel()
-        if try isHeld { try parent.remove(name, isDirectory: false) }
+        guard try isHeld else { return }
+        try parent.remove(name, isDirectory: false)
+        try parent.file.synchronizeIfSupported()
     }
 
     /// Whether there is a holder that a lock on this machine would not reveal.

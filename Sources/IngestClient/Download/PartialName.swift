@@ -104,6 +104,19 @@ struct PartialName {
         else { return false }
         // Some mounts report one owner for all files.
         return entry.st_uid == geteuid() || entry.st_uid == directory.st_uid
+            || entry.st_uid == ownerOfNewFiles(in: parent)
+    }
+
+    /// Differs from this user where a mount maps users, as with NFS's `root_squash`.
+    private static func ownerOfNewFiles(in parent: Directory) -> uid_t? {
+        let name = unique
+        // Without a probe, the entry counts as foreign. The next download removes a leftover one.
+        guard (try? parent.createFile(name)) != nil else { return nil }
+        defer { try? parent.remove(name, isDirectory: false) }
+        var status = stat()
+        return fstatat(
+            parent.file.number, RawPath(bytes: name).cString, &status, AT_SYMLINK_NOFOLLOW) == 0
+            ? status.st_uid : nil
     }
 
     /// Runs `body` with the lock of an entry, if no process on this machine has it.

@@ -83,6 +83,7 @@ struct PartialOutput: Sendable {
         } else {
             try parent.openDirectory(name).moveEntries(into: parent, sync)
             try parent.removeTree(name)
+            try sync.add(parent.file)
             try sync.flush()
         }
         if let lease { return try lease.release() }

@@ -50,12 +50,12 @@ final class ResumedDirectories: Sendable {
         try log.withLock { try $0.append(Self.record(path, attributes)) }
     }
 
-    func finish() throws { try close(settingTimes: true) }
+    func finish(_ sync: CopySync) throws { try close(completing: sync) }
 
     /// Restores the modes after a failed download.
     func abandon(notify: NoticeHandler) {
         do {
-            try close(settingTimes: false)
+            try close(completing: nil)
         } catch {
             notify("warning: some read-only directories remain writable: \(error)")
         }
@@ -71,13 +71,16 @@ final class ResumedDirectories: Sendable {
     }
 
     /// Children come first, because the mode of their parent may deny access to them.
-    private func close(settingTimes: Bool) throws {
+    ///
+    /// - Parameter sync: `nil` after a failure, which sets no times.
+    private func close(completing sync: CopySync?) throws {
         func close(_ directory: Directory, _ attributes: EntryMetadata) throws {
             try Self.ifOwner {
                 if let mode = attributes.mode { try directory.file.setPermissions(mode) }
-                guard settingTimes else { return }
+                guard sync != nil else { return }
                 try directory.file.apply(EntryMetadata(mtime: attributes.mtime))
             }
+            try sync?.add(directory.file, in: directory)
         }
         try log.withLock { log in
             try log.replay { record in

@@ -32,6 +32,7 @@ final class Streams: Sendable {
     let meter: ProgressMeter
     let verifier: BatchVerifier
     let sizes: Sizes
+    let copySync = CopySync()
     private let supply: any BlockSupply
     private let keepsGoing: Bool
     private let count: Int

@@ -97,7 +97,7 @@ final class TreeRestorer: Sendable {
             merge.resumed?.abandon(notify: notify)
             throw error
         }
-        try merge.resumed?.finish()
+        try merge.resumed?.finish(streams.copySync)
     }
 
     // MARK: Outputs
@@ -118,16 +118,22 @@ final class TreeRestorer: Sendable {
             notify: notify)
     }
 
-    /// - Parameter base: A local file that may have some blocks of the item.
+    /// - Parameters:
+    ///   - base: A local file that may have some blocks of the item.
+    ///   - access: That of the file that the output replaces.
     func fill(
         _ output: PartialOutput, with item: UnixFSItem, _ path: [[UInt8]],
-        _ scope: EntrySelection.Scope, _ held: HeldBlocks?, base: LocalCopy? = nil
+        _ scope: EntrySelection.Scope, _ held: HeldBlocks?, base: LocalCopy? = nil,
+        keeping access: FileAccess? = nil
     ) async throws {
         guard item.node.isDirectory else {
             let file = FileRestorer(
                 streams: streams, item: item, held: held, isContinued: output.isContinued,
                 base: base)
-            return try await write(file, path, output.sync) { output.file }
+            return try await write(file, path, output.sync, keeping: access) {
+                try access?.conceal(output.file)
+                return output.file
+            }
         }
         let frame = try await openFrame(
             output.name, in: output.parent, isContinued: output.isContinued, output.sync)
@@ -187,10 +193,12 @@ final class TreeRestorer: Sendable {
 
     func write(
         _ restorer: FileRestorer, _ path: [[UInt8]], _ sync: OutputSync,
+        keeping access: FileAccess? = nil,
         open: @escaping @Sendable () throws -> FileDescriptor
     ) async throws {
         let item = restorer.item
         try await restorer.write(open: open) { [self] file in
+            try access?.apply(to: file)
             try omissions.settingAttributes(of: path) { try file.apply(item.metadata) }
             try sync.complete(file)
             try traversal.records?.stampLater(path, item, file.loadStatus())

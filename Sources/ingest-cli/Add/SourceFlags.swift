@@ -136,7 +136,7 @@ struct SourceFlags: ParsableArguments {
         if let rules {
             for warning in try input.rules.add(file: rules) { Console.shared.warn(warning) }
         }
-        for pattern in ignore { input.rules.add(line: pattern.bytes) }
+        for pattern in ignore { input.rules.add(argument: pattern.bytes) }
         if stdinFromCommand {
             input.source = .stream(
                 StreamInput(command: paths, refusesEmpty: failIfEmpty), name: stdinName?.bytes)

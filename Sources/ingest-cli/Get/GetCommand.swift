@@ -94,7 +94,9 @@ struct GetCommand: AsyncParsableCommand {
         guard (1...64).contains(streams) else {
             throw ValidationError("--streams must be between 1 and 64")
         }
-        let inputs = [selecting.filesFrom, service.tokenFile, service.caFile].compactMap { $0 }
+        let inputs = [
+            selecting.filesFrom, selecting.ignoreRulesPath, service.tokenFile, service.caFile,
+        ].compactMap { $0 }
         if inputs.count(where: StreamInput.isStandardInput) > 1 {
             throw ValidationError("standard input can be read only once")
         }
@@ -141,6 +143,17 @@ struct GetCommand: AsyncParsableCommand {
             throw CommandOutcome(.local, "--files-from needs a directory, but \(content) is a file")
         }
         let destination = try Destination(output, defaultName: path.lastName)
+        if updating.delete, isDirectory, !named.patterns(startingWith: destination).isEmpty {
+            // A plan shows whether such a pattern matches after all.
+            _ = try await Download(path, client, ProgressMeter(), settings, notify: { _ in })
+                .planUpdate(of: destination, updating.settings)
+            if let (given, meant) = named.patterns(startingWith: destination).first {
+                throw CommandOutcome(
+                    .local,
+                    "--exclude '\(given)' matches nothing, so nothing was changed; patterns are "
+                        + "relative to the destination, so write '\(meant)'")
+            }
+        }
         let omissions = keepGoing ? OmissionReport(isJSON: service.isJSON) : nil
         try await withThrowingTaskGroup(of: Void.self) { group in
             defer { group.cancelAll() }
@@ -160,8 +173,10 @@ struct GetCommand: AsyncParsableCommand {
         var deletedCount: Int?
         do {
             if updating.dryRun {
-                try await download.planUpdate(of: destination, updating.settings)
-                    .replay { try ChangeLine($0, isCopyNew: false).print(service) }
+                let plan = try await download.planUpdate(of: destination, updating.settings) {
+                    named.absentLines.isEmpty
+                }
+                try plan.replay { try ChangeLine($0, isCopyNew: false).print(service) }
             } else if updating.update {
                 deletedCount = try await download.update(destination, updating.settings) {
                     named.absentLines.isEmpty

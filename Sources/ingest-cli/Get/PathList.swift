@@ -27,7 +27,11 @@ struct PathList {
         lines = try texts.enumerated().compactMap { index, text in
             let meant = isNULSeparated ? Array(text) : Self.undecorated(text)
             if meant.isEmpty { return nil }
-            let spellings = (meant[...] == text ? [meant] : [Array(text), meant]).map(Self.names)
+            var spellings = [Self.names(Array(text))]
+            // A stray backslash or a decorated slash must not select everything.
+            if meant[...] != text, meant.contains(where: { $0 != Self.slash }) {
+                spellings.append(Self.names(meant))
+            }
             let line = Line(number: index + 1, text: Array(text), spellings: spellings)
             guard line.mayBeComment || !spellings[0].contains(Array("..".utf8)) else {
                 throw CommandOutcome(
@@ -40,12 +44,28 @@ struct PathList {
         guard !lines.isEmpty else { throw CommandOutcome(.local, "\(file.path) lists no path") }
     }
 
-    /// Tells the output of `find -print0` from UTF-16, which has a mark or a zero in every other byte.
+    /// Explains why a line that looks right may name no file.
+    static func encodingHint(for text: [UInt8]) -> String {
+        if text.allSatisfy({ $0 < 0x80 }) { return "" }
+        guard String(validating: text, as: UTF8.self) != nil else {
+            return "; the line is not UTF-8, so save the list in that encoding"
+        }
+        return "; check that the whole list has one encoding, and that its accents are composed as "
+            + "in the stored name (Unicode NFC or NFD)"
+    }
+
+    /// Tells the output of `find -print0` from text that is UTF-16, wholly or in part.
+    ///
+    /// A split at its zeros would leave single characters, with line ends and separators among them.
     private static func isNULSeparated(_ bytes: [UInt8]) -> Bool {
         guard bytes.last == 0, bytes.first != 0, !bytes.starts(with: [0xFF, 0xFE]) else {
             return false
         }
-        return !(bytes.count >= 4 && bytes[1] == 0 && bytes[3] == 0)
+        let names = bytes.split(separator: 0)
+        let singles = names.filter { $0.count == 1 }.joined()
+        // `find .` lists a period, but then no other single character.
+        return singles.count < 2 && singles.first != UInt8(ascii: "\n")
+            || !singles.contains(where: "\n\r/\\.".utf8.contains)
     }
 
     private static func names(_ path: [UInt8]) -> [[UInt8]] {

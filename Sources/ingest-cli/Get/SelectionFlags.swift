@@ -18,18 +18,24 @@ struct SelectionFlags: ParsableArguments {
             valueName: "pattern"))
     var exclude: [RawArgument] = []
 
+    @Option(help: "File of .gitignore patterns to exclude, one per line.", completion: .file())
+    var ignoreRulesPath: RawArgument?
+
     @Option(
         help: ArgumentHelp(
             "Save only the literal paths in this file, one per line; - for standard input. Exits "
                 + "with code 3 if one does not exist.", valueName: "file"), completion: .file())
     var filesFrom: RawArgument?
 
-    var isEmpty: Bool { include.isEmpty && exclude.isEmpty && filesFrom == nil }
+    var isEmpty: Bool {
+        include.isEmpty && exclude.isEmpty && filesFrom == nil && ignoreRulesPath == nil
+    }
 
     func validate() throws {
-        for pattern in include where IgnoreRules(lines: [pattern.bytes]).isEmpty {
+        for pattern in include
+        where IgnoreRules(lines: [IgnoreRules.line(forArgument: pattern.bytes)]).isEmpty {
             throw ValidationError(
-                "--include '\(pattern)' is empty or a comment; write \\# for a leading #")
+                "--include '\(pattern)' is empty; omit it to save everything")
         }
     }
 }
@@ -60,10 +66,22 @@ struct NamedSelection {
                 listed.append((first..<included.count, line.number, line.text))
             }
         }
+        if let path = flags.ignoreRulesPath {
+            for warning in try excluded.add(file: TypedFile(path)) { Console.shared.warn(warning) }
+        }
         includes = Self.add(flags.include, to: &included)
         excludes = Self.add(flags.exclude, to: &excluded)
         listPath = flags.filesFrom
         selection = EntrySelection(included: included, excluded: excluded)
+    }
+
+    /// The excluding patterns that have matched nothing so far, and that begin with the destination's
+    /// own path, each with what was probably meant.
+    func patterns(startingWith destination: Destination) -> [(given: RawArgument, meant: RawPath)] {
+        let unmatched = selection.unmatchedExcludes
+        return excludes.filter { unmatched.contains($0.rule) }.compactMap { _, pattern in
+            destination.remainder(of: pattern).map { (pattern, $0) }
+        }
     }
 
     /// The lines of the list that have selected nothing so far.
@@ -96,7 +114,7 @@ struct NamedSelection {
         for line in absent {
             Console.notify(
                 "\(listPath), line \(line.number): '\(RawPath(bytes: line.text))' is not in "
-                    + "\(content), or is excluded")
+                    + "\(content), or is excluded\(PathList.encodingHint(for: line.text))")
         }
         return CommandOutcome(
             .partial,
@@ -110,7 +128,7 @@ struct NamedSelection {
     {
         patterns.compactMap { pattern in
             let number = rules.count
-            rules.add(line: pattern.bytes)
+            rules.add(argument: pattern.bytes)
             let isNamed = rules.count > number && pattern.bytes.first != UInt8(ascii: "!")
             return isNamed ? (number, pattern) : nil
         }

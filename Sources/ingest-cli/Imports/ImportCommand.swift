@@ -1,4 +1,5 @@
 import ArgumentParser
+import FileImport
 import IngestAPI
 import IngestClient
 import PosixIO
@@ -128,11 +129,14 @@ struct ImportCommand: AsyncParsableCommand {
     private func query(for target: EditTargetDocument) throws -> [QueryItem] {
         let location = try target.location
         let rules = try ignoreRulesPath.map { [try TextFile.decode(TypedFile($0).bytes)] } ?? []
+        let patterns = ignore.map {
+            String(decoding: IgnoreRules.line(forArgument: Array($0.utf8)), as: UTF8.self)
+        }
         let own = [QueryItem](nonEmpty: [
             "name": location.name, "target": "\(location.path)",
             "urls": urls == nil ? nil : "true", "delete": delete ? "true" : nil,
             "format": format, "max-expansion": maxExpansion?.description,
-            "name-encoding": nameEncoding, "ignore": (rules + ignore).joined(separator: "\n"),
+            "name-encoding": nameEncoding, "ignore": (rules + patterns).joined(separator: "\n"),
             "keep-going": keepGoing ? "true" : nil,
             "dereference-symlinks": dereferenceSymlinks ? "true" : nil,
             "opaque-etags": opaqueEtags ? "true" : nil,

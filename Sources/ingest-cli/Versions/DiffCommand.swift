@@ -127,7 +127,7 @@ struct DiffCommand: AsyncParsableCommand {
                 Console.shared.warn(warning)
             }
         }
-        for pattern in ignore { rules.add(line: pattern.bytes) }
+        for pattern in ignore { rules.add(argument: pattern.bytes) }
         var settings = Download.Settings()
         settings.selection = EntrySelection(excluded: rules)
         settings.recordsHome = Download.Settings.defaultRecordsHome
