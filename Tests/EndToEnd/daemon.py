@@ -36,7 +36,7 @@ class CheckSkipped(Exception):
 
 
 class InputMissing(CheckSkipped):
-    """A check needs optional files from outside the repository. Unlike other skips, this one passes in CI."""
+    """A check needs optional files or kernel features. Unlike other skips, this one passes in CI."""
 
 
 def expect(condition, message, *values):

@@ -1,0 +1,1 @@
+"""Checks on real file systems, the kernel's NFS and systemd."""
