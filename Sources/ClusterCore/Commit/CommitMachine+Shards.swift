@@ -143,6 +143,10 @@ extension CommitMachine {
 
     // MARK: Sizes
 
+    /// A body of unknown length is refused early if a shard up to this size has no space. A larger
+    /// shard grows, because the refusal would leave too much space unused.
+    private static let largeShardByteCount = 256 << 20
+
     /// With a base, the length of the request says nothing about the amount of new data. A stream
     /// does not know its share of the data either.
     private var reservesGradually: Bool {
@@ -172,8 +176,9 @@ extension CommitMachine {
             allowance.reservationStepByteCount)
         // One large reservation saves commands, but must not refuse a shard that turns out smaller.
         let ample = 2 * (reservesGradually ? max(byteCount, Self.extensionByteCount) : byteCount)
+        let isLargeGuess = expected == .max && byteCount > Self.largeShardByteCount
         reservesSparingly =
-            (plan.options.compresses || reservesGradually)
+            (plan.options.compresses || reservesGradually || isLargeGuess)
             && !state.hasSpace(for: ample, plan.options.policy, 0)
         return reservesSparingly ? min(byteCount, Self.framingByteCount) : byteCount
     }
