@@ -135,7 +135,7 @@ def control_characters_never_reach_a_terminal(bench):
         client = Client(bench, daemon.api)
         root = client.add('--metadata', f'k={text}', tree)
         for words in (['pin', 'ls', root], ['ls', root], ['cat', f'{root}/{text}'], ['add', text], [text],
-                      ['add', '--no-progress', tree], ['ls', '--enc', 'json', root]):
+                      ['add', '-v', '--no-progress', tree], ['ls', '--enc', 'json', root]):
             shown = run_on_terminal(client, *words, columns=200)[0]
             is_escaped = r'\u009b' in shown and '\x1b' not in shown and '\x9b' not in shown
             expect(is_escaped, '%r printed %r', words, shown)

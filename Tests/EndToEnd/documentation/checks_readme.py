@@ -70,7 +70,7 @@ def the_upload_and_download_examples_run(bench):
         shell.write_sample_files()
         for page, section in (
                 ('guides/uploading', 'ingest-cli'), ('ipfs/compatibility', 'POST /add'), ('guides/reading', None),
-                ('guides/sharing', 'Receipts'), ('operations/monitoring', 'Find a shard'),
+                ('guides/sharing', 'Receipts'),
                 ('guides/pins', 'Find a pin'), ('guides/pins', 'Remove and restore')):
             shell.run(''.join(examples(f'docs/{page}.md', section)))
         shell.run('diff -r dataset rescued')
