@@ -55,8 +55,12 @@ enum Program {
             guard isFromParser(error) else { return finish(CommandOutcome(error)) }
             let message = IngestCommand.fullMessage(for: error).replacing("\0", with: "\\x")
             guard IngestCommand.exitCode(for: error) != .success else {
+                let text =
+                    ShortHelp.text(
+                        from: message, for: arguments, isTerminal: Console.shared.outputIsTerminal)
+                    ?? "\(HelpText(message))"
                 return finish {
-                    try Console.shared.printLines(Array("\(HelpText(message))\n".utf8))
+                    try Console.shared.printLines(Array("\(text)\n".utf8))
                 }
             }
             if let advice = CommandSuggestion.message(for: arguments, of: IngestCommand.self) {
