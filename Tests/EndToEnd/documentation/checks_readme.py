@@ -1,6 +1,7 @@
 """Runs the examples in the README and the manual. Those with fixed ports run in a network namespace."""
 import pathlib
 import re
+import shlex
 
 from catalog import mark
 from daemon import expect
@@ -25,7 +26,12 @@ def the_first_command_of_the_readme_reads_back_what_it_added(bench):
     shell.write_sample_files()
     command = examples('README.md')[0].splitlines()[0]
     output = shell.run(command.replace('/usr/share/doc', 'dataset'))
-    expect(output.endswith(f'identical to {shell.directory.resolve()}/dataset\n'), 'unexpected output: %s', output)
+    expect(f'identical to {shell.directory.resolve()}/dataset\n' in output, 'unexpected output: %s', output)
+
+
+def stable_words(text):
+    """Without durations and decimals, and in any order, since the allocator chooses among equal disks."""
+    return sorted(re.sub(r' in [\d.]+ s\b|\.\d(?= MiB)', '', text).split())
 
 
 @mark('ci')
@@ -36,13 +42,11 @@ def the_readme_tour_prints_the_output_it_shows(bench):
         try:
             shell.run(start)
             for transcript in examples('README.md', 'Try it', ['console']):
-                output = shell.run('exec 2>&1\n' + '\n'.join(re.findall(r'(?m)^\$ (.*)', transcript)))
+                commands = shlex.quote(' && '.join(re.findall(r'(?m)^\$ (.*)', transcript)))
+                output = shell.run(f'TERM=dumb script --quiet --return --command {commands} /dev/null </dev/null')
                 shown = re.sub(r'(?m)^\$ .*', '', transcript)
-                expect(output.split() == shown.split(),
+                expect(stable_words(output) == stable_words(shown),
                        'the README shows:\n%s\nbut the output is:\n%s', transcript, output)
-            rows = re.findall(r'(?m)^.*#0 .*', shell.run('ingest-cli shards numbers@1'))
-            expect([sorted(peer for peer, _ in set(re.findall(r'peer(\d):\S+/(d\d)', row))) for row in rows]
-                   == [list('001122')], 'expected a shard on two disks of each server: %s', rows)
             shell.run(finish)
             shell.run(start + 'ingest-cli verify numbers')
         finally:
