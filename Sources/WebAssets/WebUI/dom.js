@@ -1,4 +1,5 @@
 // Builds elements. Strings always become text nodes, never markup.
+import { view } from "./view.js";
 
 export const element = (id) => document.getElementById(id);
 
@@ -37,7 +38,7 @@ export function fill(id, ...children) {
 
 /** Fills an element unless its inputs and the view are unchanged, so that polling does not clear a text selection. */
 export function render(id, inputs, build) {
-  const key = JSON.stringify([inputs, location.hash]);
+  const key = JSON.stringify([inputs, view]);
   if (rendered.get(id) === key) return;
   fill(id, build());
   rendered.set(id, key);
