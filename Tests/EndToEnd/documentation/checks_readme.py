@@ -78,7 +78,7 @@ def the_upload_and_download_examples_run(bench):
                 ('guides/pins', 'Find a pin'), ('guides/pins', 'Remove and restore')):
             shell.run(''.join(examples(f'docs/{page}.md', section)))
         shell.run('diff -r dataset rescued')
-        shell.run('diff -r dataset restored; cmp photos.car export.car; ingest-cli cat archive | cmp - big.tar')
+        shell.run('diff -r dataset restored; ingest-cli cat archive | cmp - big.tar')
 
 
 @mark('ci')

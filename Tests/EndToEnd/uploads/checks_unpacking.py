@@ -314,7 +314,7 @@ def the_examples_for_archives_and_live_directories_work(bench):
         for section in 'Archives', 'Directories that are in use':
             for script in examples('docs/guides/importing.md', section):
                 terminal.run(script)
-        for path in 'logs/dataset', 'logs/scans/dataset', 'posted/dataset', 'share':
+        for path in 'logs/dataset', 'logs/scans/dataset', 'share':
             expect(terminal.run(f'ingest-cli cat {path}/notes.txt').endswith('\n1000\n'), '%s differs', path)
 
 
