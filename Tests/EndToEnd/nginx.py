@@ -19,7 +19,7 @@ def nginx(bench, daemon, directives=''):
 
 def behind_recipe(bench, api):
     """The address of `api` behind the manual's recipe, until the end of the check."""
-    recipe, = examples('docs/guides/streaming.md', 'Reverse proxy', ['nginx'])
+    recipe, = examples('docs/operations/proxies.md', 'Reverse proxy', ['nginx'])
     proxy = bench.resources.enter_context(_proxy(bench, api, recipe.replace('http://127.0.0.1:9094', api.url)))
     return proxy.url + '/ingest'
 

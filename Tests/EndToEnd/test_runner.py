@@ -174,7 +174,7 @@ class CatalogTests(unittest.TestCase):
 class GuaranteeTests(unittest.TestCase):
     def test_every_guarantee_has_a_list_of_checks(self):
         headings = re.findall(r'(?m)^## (.*)', (REPOSITORY / 'docs/reference/guarantees.md').read_text())
-        self.assertEqual([*guarantees(), 'Exceptions to CID equality'], headings)
+        self.assertEqual(list(guarantees()), headings)
 
     def test_guarantees_name_existing_checks(self):
         known = {check.name for check in catalog.discover()}

@@ -312,7 +312,7 @@ def the_examples_for_archives_and_live_directories_work(bench):
         terminal.write_sample_files()
         terminal.run('tar -czf logs.tar.gz dataset; tar -cJf logs.tar.xz dataset; zip -qr scans.zip dataset')
         for section in 'Archives', 'Directories that are in use':
-            for script in examples('docs/guides/importing.md', section):
+            for script in examples('docs/guides/uploading.md', section):
                 terminal.run(script)
         for path in 'logs/dataset', 'logs/scans/dataset', 'share':
             expect(terminal.run(f'ingest-cli cat {path}/notes.txt').endswith('\n1000\n'), '%s differs', path)
