@@ -97,10 +97,10 @@ def the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer(bench):
     shell.write_sample_files()
     [check_cluster] = examples('docs/operations/three-servers.md', 'Check the cluster')
     list_peers, _, drain, remove, verify = (
-        step.replace('three', 'peer3') for step in examples('docs/operations/recovery.md', 'Replace a dead peer'))
+        step.replace('three', 'peer3') for step in examples('docs/operations/recovery.md', 'Replace a dead server'))
     steps = [
         WAIT_FOR, "trap 'kill $(jobs -pr); wait' EXIT",
-        *examples('docs/tutorial.md', 'Start three peers')[:-1],
+        *examples('docs/tutorial.md', 'Start three servers')[:-1],
         'wait_for "ingest-cli health"', check_cluster, 'ingest-cli add --name photos dataset',
         *examples('docs/guides/pins.md', 'Change a pin'),
         *examples('docs/operations/security.md', 'Cluster-wide tokens'),

@@ -161,7 +161,7 @@ def deleted_files_and_a_replaced_disk_are_refilled(bench):
 
         peer.stop()
         shutil.rmtree(peer.directory)
-        runbook = Runbook(Shell(bench), "Replace a peer's only disk")
+        runbook = Runbook(Shell(bench), "Replace a server's only disk")
         runbook.follow(0, peer, {
             '/backups/monday': f'{backup} --etcd {cluster.etcd.url} --cluster-secret {cluster.secret_file}'})
         runbook.follow(1, observer)

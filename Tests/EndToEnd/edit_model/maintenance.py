@@ -99,7 +99,7 @@ class Maintenance:
 
     def replace_server(self, dataset, server=None):
         old = self._lose_server(dataset, server)
-        new, title = self._installation.new_server(), 'recovery: Replace a dead peer'
+        new, title = self._installation.new_server(), 'recovery: Replace a dead server'
         self._follow(title, 1, new, {'--tls four --host four': ' '.join(new.init_flags)})
         self._installation.admit(new.start())
         new.expect_disks()

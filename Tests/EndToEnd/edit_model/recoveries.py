@@ -46,7 +46,7 @@ class Recoveries:
 
     def back_up(self, _, server=None):
         server, path = server or self._any_server(), self._sequence.bench.directory / f'backup-{len(self._backups)}'
-        self._follow('maintenance: Back up a peer', 0, server, {'/backups/monday': path})
+        self._follow('maintenance: Back up a server', 0, server, {'/backups/monday': path})
         self._backups.append(Backup(path, server.id, self._access.tokens))
         return f'back up {server.name}'
 
