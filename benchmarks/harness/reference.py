@@ -113,3 +113,18 @@ def start_minio(rig: Rig) -> System:
     servers = [rig.serve([*command, f":{port}", *drives], rig.dir / f"minio{port}", port, settings) for port in ports]
     wait_for(lambda: all(fetch(ca_file, port, "/minio/health/cluster") for port in ports), "MinIO")
     return System("MinIO", servers, ports, "benchmark", secret, TEST_HOST, ca_file)
+
+
+def rclone_copy(system: System, source: object, target: object) -> None:
+    """The remote `m:` is the first server of the system."""
+    remote = {
+        "TYPE": "s3",
+        "PROVIDER": "Minio",
+        "ENDPOINT": f"https://{system.host}:{system.ports[0]}",
+        "ACCESS_KEY_ID": system.access_key,
+        "SECRET_ACCESS_KEY": system.secret,
+    }
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
+    environment |= {f"RCLONE_CONFIG_M_{name}": value for name, value in remote.items()}
+    environment |= {"RCLONE_CONFIG": os.devnull, "AWS_EC2_METADATA_DISABLED": "true"}
+    run("rclone", "copy", "--ca-cert", system.ca_file, source, target, env=environment)
