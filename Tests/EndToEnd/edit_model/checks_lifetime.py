@@ -32,7 +32,7 @@ SHORT_STEPS = [
     'put_objects', 'import_directory', 'commit', 'add_team', 'change_during_write', 'lock_version',
     'server_misses_the_log', 'set_compression', 'import_bucket', 'tag_committed_object',
     'replace_token', 'prune', 'adopt_disks',
-    'change_during_write', 'recover_in_place', 'commit_during_writes']
+    'change_during_write', 'recover_in_place', 'commit_during_writes', 'upload_in_one_request']
 # The steps that run on the previous release before its upgrade.
 RELEASE_STEP_COUNT = 15
 
@@ -68,6 +68,8 @@ class Lifetime:
             teams.import_directory, teams.import_bucket, teams.import_over_object, teams.tag_committed_object,
             teams.mirror_and_back)
         steps = [step for step in self._ordinary if step not in faulty or released_version() >= 5]
+        if released_version() < 8:
+            steps.remove(teams.upload_in_one_request)
         for step in self._random.choices(steps, [self._ordinary[step] for step in steps], k=RELEASE_STEP_COUNT):
             self.sequence.perform(step)
         self.sequence.perform(self._healed(self._maintenance.upgrade))

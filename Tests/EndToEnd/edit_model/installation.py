@@ -1,4 +1,7 @@
-"""A small reference installation: three servers of three disks, 4+2, TLS, tokens, a short log and short timers."""
+"""A small reference installation: three servers of three disks, 4+2, TLS, tokens, a short log and short timers.
+
+The servers differ in size.
+"""
 import contextlib
 import os
 
@@ -10,6 +13,8 @@ from imports import sources
 from operations.balancer import Balanced
 
 KEPT_COMMANDS = 20
+# Of each disk, for the servers in the order of their creation.
+CAPACITIES = ['6GiB', '2GiB', '24GiB']
 SERVER_SETTINGS = {name: value for name, value in SETTINGS.items() if name != 'INGESTD_CLUSTER_COPIES'} | {
     'INGESTD_CLUSTER_KEPT_COMMANDS': str(KEPT_COMMANDS), 'INGESTD_TIMERS_HISTORY': '1s',
     'INGESTD_TIMERS_REPAIR': '500ms', 'INGESTD_TIMERS_VOTERS': '1s', 'INGESTD_TIMERS_DISK_PROBE': '1s',
@@ -25,6 +30,12 @@ class Installation(SecureServers):
         super().__init__(bench, settings | {'INGESTD_CLUSTER_GRACE_PERIOD': grace_period}, program)
         # The endpoints of the load balancer, if clients use it.
         self.balanced = bench.resources.enter_context(Balanced(self)) if os.environ.get('LIFETIME_BALANCER') else None
+
+    def make_peer(self, name, *arguments, **settings):
+        capacity = CAPACITIES[len(self._made) % len(CAPACITIES)]
+        server = super().make_peer(name, *arguments, **settings)
+        server.environment |= {'INGESTD_STORAGE_CAPACITY': capacity}
+        return server
 
     def fail_disk(self, disk):
         """Unmounts it, and returns its ID once every server has noticed."""

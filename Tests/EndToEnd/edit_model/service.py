@@ -5,7 +5,7 @@ import random
 import time
 import uuid
 
-from calls import Refused, call
+from calls import Refused, call, successful
 from client import DONE, Client
 from daemon import SETTLE_SECONDS, CheckFailed
 from ports import free_port
@@ -57,6 +57,12 @@ class Service:
     def change(self, method, path, /, **parameters):
         key = 'Idempotency-Key', uuid.uuid4().hex
         return self._attempt(lambda endpoint: call(endpoint.api, method, path, key, **parameters).lines, is_write=True)
+
+    def upload(self, method, target, body, *headers):
+        """Sends the body in chunks, as a client with a pipe does."""
+        headers += (('Idempotency-Key', uuid.uuid4().hex),)
+        return self._attempt(
+            lambda endpoint: successful(target, endpoint.api.request(method, target, headers, [body])), is_write=True)
 
     def tree(self, root):
         return self._attempt(lambda endpoint: read_tree(endpoint.api, root))

@@ -36,7 +36,18 @@ class Teams:
         return [
             self.put_archive, self.import_directory, self.import_bucket, self.tag_object, self.tag_committed_object,
             self.import_over_object, self.lock_version, self.apply_retention, self.mirror_and_back,
-            self.write_in_parallel]
+            self.write_in_parallel, self.upload_in_one_request]
+
+    def upload_in_one_request(self, dataset):
+        """A tar stream and then a file, through `/add/NAME/PATH`."""
+        folder, files = self._new_files()
+        self._service.upload('POST', f'/add/{dataset.name}/{folder}?format=tar', _pack('tar', files))
+        self._comparison.record_edit(dataset, None, [Change(folder + name, data) for name, data in files.items()])
+        path, content = self._inputs.file_path(), bytes(self._inputs.new_content())
+        self._service.upload('PUT', f'/add/{dataset.name}/{path}', content)
+        self._comparison.record_edit(dataset, None, [Change(path, content)])
+        self._comparison.expect_stored({path: content}, dataset.redundancy)
+        return f'upload {dataset.name}/{folder} and {path} in one request each'
 
     def write_in_parallel(self, dataset):
         """Small objects through all servers, which forward them, and parts that share a shard on one."""
