@@ -108,7 +108,11 @@ extension ManagedEtcd {
         isRemoved.withLock { $0 = false }
         let child = try await settings.start(beginning, by: process)
         running.withLock { $0 = (child, joinedID) }
-        defer { running.withLock { $0 = nil } }
+        pace.noteChange()
+        defer {
+            running.withLock { $0 = nil }
+            pace.noteChange()
+        }
         let end = try await withTaskCancellationHandler {
             try await child.end()
         } onCancel: {

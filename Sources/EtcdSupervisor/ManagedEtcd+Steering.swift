@@ -20,7 +20,15 @@ extension ManagedEtcd {
 
     /// Says that this peer can have a vote, and decides when its member leads, until the task is cancelled.
     package func steer(by driver: any ReplicatedState) async throws {
-        try await steer(by: driver, isLeaving: false)
+        try await withThrowingDiscardingTaskGroup { group in
+            group.addTask { try await self.steer(by: driver, isLeaving: false) }
+            group.addTask {
+                for await hints in await driver.effects()
+                where hints.isIncomplete || hints.changes.membership {
+                    self.pace.noteChange()
+                }
+            }
+        }
     }
 
     /// Gives up this peer's vote after it was removed from the cluster. Until the others can agree without
@@ -58,6 +66,7 @@ extension ManagedEtcd {
         let start = ContinuousClock.now
         var failureCount = 0
         func note(_ error: any Error) {
+            pace.noteChange()
             failureCount += 1
             // An election or a learner that has to catch up takes a moment; what takes longer is told.
             let level: Logger.Level =
@@ -71,13 +80,16 @@ extension ManagedEtcd {
                     isKnown = true
                 }
                 // Every peer keeps time, so that a new leader does not restart the grace period.
-                absences.observe(try await driver.read(.committed) { $0.members }, at: .now - start)
+                let members = try await driver.read(.committed) { $0.members }
+                absences.observe(members, at: .now - start)
+                if isLeaving || members.contains(where: { $0.status != .up }) { pace.noteChange() }
                 if let member = try await leadingMember(),
                     let step = try await nextStep(
                         by: driver, own: member, lost: absences.expired, &learners)
                 {
                     if step.requiresWrite { isKnown = false }
                     try await Self.take(step, through: client, at: settings.clientURL)
+                    pace.noteChange()
                     log.notice("changed etcd membership", metadata: ["step": "\(step)"])
                     if !isKnown { continue }
                 }
@@ -88,7 +100,7 @@ extension ManagedEtcd {
             } catch let error as LogError where error.isPassing {
                 note(error)
             }
-            try await Task.sleep(for: timers.voters)
+            try await pace.sleep(for: timers.voters)
         }
     }
 
@@ -104,11 +116,12 @@ extension ManagedEtcd {
                     own.hasErrors || Self.isLoose(own) || round.isMultiple(of: 30)
                 {
                     try await careForSpace()
+                    if own.hasErrors { pace.noteChange() }
                 }
             } catch let error as EtcdError {
                 log.debug("cannot check etcd's disk usage", metadata: ["error": "\(error)"])
             }
-            try await Task.sleep(for: timers.voters)
+            try await pace.sleep(for: timers.voters)
         }
     }
 
@@ -160,7 +173,9 @@ extension ManagedEtcd {
                 members: members, candidates: candidates, own: own.memberID, responses: responses)
             {
             case .take(let step): return step
-            case .probe(let member): responses[member.id] = await answers(member)
+            case .probe(let member):
+                responses[member.id] = await answers(member)
+                if responses[member.id] == false { pace.noteChange() }
             case .wait: return nil
             }
         }

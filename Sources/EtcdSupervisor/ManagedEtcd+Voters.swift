@@ -50,10 +50,14 @@ extension ManagedEtcd {
     }
 
     func followMembers(_ peers: @Sendable () async -> [String]) async throws {
+        var previous: [String] = []
         while true {
             do {
-                let voters = try await client.listMembers().filter { !$0.isLearner }
-                let urls = voters.flatMap(\.clientURLs).sorted()
+                let members = try await client.listMembers()
+                let urls = members.filter { !$0.isLearner }.flatMap(\.clientURLs).sorted()
+                if exchange(&previous, with: urls) != urls || members.contains(where: \.isLearner) {
+                    pace.noteChange()
+                }
                 if !urls.isEmpty {
                     let isOwn = { (url: String) in url == self.settings.clientURL }
                     client.use(urls.filter(isOwn) + urls.filter { !isOwn($0) })
@@ -65,8 +69,9 @@ extension ManagedEtcd {
                 }
             } catch is EtcdError {
                 try await ask(await peers())
+                pace.noteChange()
             }
-            try await Task.sleep(for: Self.interval)
+            try await pace.sleep(for: Self.interval)
         }
     }
 

@@ -28,6 +28,7 @@ package final class ManagedEtcd: Sendable {
     package let isRemoved = Mutex(false)
     /// The running etcd, with its member ID if it was started to join. Shared with the steering task.
     let running = Mutex<(child: ChildProcess, joinedID: UInt64?)?>(nil)
+    let pace: PollingPace
     let hasReturned = Atomic(false)
 
     /// Whether this peer's voter has had a leader since the start, or the peer was not a voter.
@@ -45,6 +46,7 @@ package final class ManagedEtcd: Sendable {
         log: Logger
     ) {
         self.timers = timers
+        pace = PollingPace(interval: timers.voters)
         self.gracePeriod = gracePeriod
         self.process = process
         self.settings = settings

@@ -24,7 +24,10 @@ extension Setting {
                 "disk-timeout", \.diskTimeout,
                 "Time without progress before a disk is taken offline."),
             timer("history", \.history, "Interval between checks for log snapshots and trimming."),
-            timer("voters", \.voters, "Interval between checks of etcd membership."),
+            timer(
+                "voters", \.voters,
+                "Interval between checks of etcd membership; ten times longer while nothing changes."
+            ),
             timer(
                 "learner-timeout", \.learnerTimeout,
                 "Time for a new etcd member to catch up before it is removed and retried."),
