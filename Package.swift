@@ -60,6 +60,8 @@ let package = Package(
                 .product(name: "CoreMetrics", package: "swift-metrics"),
             ]),
         .target(
+            name: "Hashing", dependencies: ["AsyncSupport", "CSHA256", "Multiformats", "PosixIO"]),
+        .target(
             name: "IngestAPI", dependencies: ["CShims", "Importer", "Multiformats", "ShardPlanner"]),
         .target(
             name: "S3Protocol",
@@ -69,7 +71,7 @@ let package = Package(
         .target(
             name: "ImportPipeline",
             dependencies: [
-                "Chunker", "Importer", "Multiformats", "PosixIO", "Spill", "Unpacking",
+                "Chunker", "Hashing", "Importer", "Multiformats", "PosixIO", "Spill", "Unpacking",
             ]),
         .target(
             name: "EtcdClient",
@@ -88,14 +90,14 @@ let package = Package(
         .target(
             name: "ErasureCoding",
             dependencies: [
-                "Multiformats", "PosixIO", "ShardPlanner", "ShardStorage",
+                "Hashing", "Multiformats", "PosixIO", "ShardPlanner", "ShardStorage",
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
         .target(
             name: "ShardStorage",
             dependencies: [
-                "AsyncSupport", "Multiformats", "Pinset", "PosixIO", "ShardPlanner", "Spill",
-                "Zstandard",
+                "AsyncSupport", "Hashing", "Multiformats", "Pinset", "PosixIO", "ShardPlanner",
+                "Spill", "Zstandard",
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
         .target(
@@ -109,16 +111,19 @@ let package = Package(
         .target(
             name: "ShardReading",
             dependencies: [
-                "AsyncSupport", "DatasetIndex", "ErasureCoding", "Importer", "Multiformats",
-                "PeerRuntime", "Pinset", "PosixIO", "ShardPlanner", "ShardStorage", "Spill",
+                "AsyncSupport", "DatasetIndex", "ErasureCoding", "Hashing", "Importer",
+                "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "ShardPlanner", "ShardStorage",
+                "Spill",
+                .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
         .target(
             name: "ClusterCore",
             dependencies: [
-                "AsyncSupport", "DatasetIndex", "ErasureCoding", "Multiformats", "PeerRuntime",
-                "Pinset", "PosixIO", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
+                "AsyncSupport", "DatasetIndex", "ErasureCoding", "Hashing", "Multiformats",
+                "PeerRuntime", "Pinset", "PosixIO", "ShardPlanner", "ShardReading", "ShardStorage",
+                "Spill",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -210,11 +215,10 @@ let package = Package(
         .target(
             name: "IngestServer",
             dependencies: [
-                "ImportService",
                 "AsyncSupport", "CZlib", "ClusterCore", "DatasetEditing", "EditService",
-                "ErasureCoding", "EtcdSupervisor", "ImportPipeline", "Importer", "IngestAPI",
-                "Multiformats", "PeerRuntime", "PeerTransport", "Pinset", "PosixIO",
-                "ReplicatedLog", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
+                "ErasureCoding", "EtcdSupervisor", "Hashing", "ImportPipeline", "ImportService",
+                "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "PeerTransport", "Pinset",
+                "PosixIO", "ReplicatedLog", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
                 "Telemetry", "Unpacking", "UploadService", "WebAssets",
                 .product(name: "AsyncAlgorithms", package: "swift-async-algorithms"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
@@ -239,7 +243,7 @@ let package = Package(
                 "AsyncSupport", "Chunker", "DatasetEditing", "EditService", "ImportPipeline",
                 "Importer", "IngestAPI", "IngestServer", "Multiformats", "PathAttributes",
                 "PeerRuntime", "PeerTransport", "Pinset", "PosixIO", "S3Protocol", "ShardPlanner",
-                "ShardReading", "UploadService",
+                "ShardReading", "ShardStorage", "UploadService",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
@@ -254,9 +258,9 @@ let package = Package(
         .target(
             name: "IngestClient",
             dependencies: [
-                "AsyncSupport", "CFileSystems", "DatasetIndex", "FileImport", "ImportPipeline",
-                "Importer",
-                "IngestAPI", "Multiformats", "PosixIO", "ShardPlanner", "Spill", "Unpacking",
+                "AsyncSupport", "CFileSystems", "CFileSystems", "DatasetIndex", "FileImport",
+                "Hashing", "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PosixIO",
+                "ShardPlanner", "Spill", "Unpacking",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
@@ -366,7 +370,7 @@ let package = Package(
         .testTarget(
             name: "ErasureCodingTests",
             dependencies: [
-                "ErasureCoding", "Multiformats", "ShardPlanner",
+                "ErasureCoding", "Multiformats", "PosixIO", "ShardPlanner",
                 .product(name: "NIOCore", package: "swift-nio"),
             ], exclude: ["Vectors"]),
         .testTarget(
@@ -380,6 +384,9 @@ let package = Package(
             ]),
         .testTarget(
             name: "FuzzTargetsTests", dependencies: ["FuzzTargets", "SeededRandom", "VectorInputs"]),
+        .testTarget(
+            name: "HashingTests",
+            dependencies: ["CSHA256", "Hashing", "Multiformats", "PosixIO", "SeededRandom"]),
         .testTarget(
             name: "ImportPipelineTests",
             dependencies: [

@@ -14,3 +14,11 @@ static inline int cfs_is_btrfs(const char *path)
     struct statfs volume;
     return statfs(path, &volume) == 0 && (unsigned)volume.f_type == BTRFS_SUPER_MAGIC;
 }
+
+/// Whether the file is on ext4 or XFS, where direct writes are as fast as those through the page cache.
+static inline int cfs_suits_direct_writes(int descriptor)
+{
+    struct statfs volume;
+    if (fstatfs(descriptor, &volume) != 0) return 0;
+    return (unsigned)volume.f_type == EXT4_SUPER_MAGIC || (unsigned)volume.f_type == XFS_SUPER_MAGIC;
+}

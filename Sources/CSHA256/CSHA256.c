@@ -1,9 +1,14 @@
 // SHA-256 (FIPS 180-4) of several messages: padding, the assignment of messages to lanes and the choice of a kernel.
+#include <stdatomic.h>
 #include <string.h>
 
 #include "kernels.h"
 
+/// Completing this much of a message costs less than suspending it.
+#define SHORT_REST_BYTE_COUNT 4096
+
 static unsigned available_features;
+static atomic_size_t total_block_count, total_step_count;
 
 #ifdef __x86_64__
 #include <cpuid.h>
@@ -68,19 +73,36 @@ static void load_run(lane *l) {
     l->is_padded = true;
 }
 
-static void start_message(lane *l, const ingestd_sha256_message *message, uint8_t *digest) {
+static void resume(lane *l, ingestd_sha256_job *job) {
     SHA256_Init(&l->context);
-    l->unread = *message;
-    l->bit_count = 8 * (message->parts[0].count + message->parts[1].count + message->parts[2].count);
+    if (job->hashed_byte_count > 0) memcpy(l->context.h, job->value, sizeof job->value);
+    l->job = job;
+    l->unread = job->message;
+    l->bit_count = 0;
     l->is_padded = false;
-    l->digest = digest;
+    size_t skipped = job->hashed_byte_count;
+    for (ingestd_sha256_part *part = l->unread.parts; part < l->unread.parts + 3; part++) {
+        l->bit_count += 8 * part->count;
+        size_t count = skipped < part->count ? skipped : part->count;
+        if (count > 0) consume(part, count);
+        skipped -= count;
+    }
     load_run(l);
+}
+
+/// A message is never suspended in its padding, because that is part of a short rest.
+static bool may_suspend(lane *const lanes[], size_t count) {
+    for (size_t n = 0; n < count; n++) {
+        if (lanes[n]->job->hashed_byte_count + SHORT_REST_BYTE_COUNT >= lanes[n]->bit_count / 8) return false;
+    }
+    return true;
 }
 
 /// Moves past compressed blocks. After the last one it writes the digest and leaves `run_blocks` at 0.
 static void advance(lane *l, size_t blocks) {
     l->run += 64 * blocks;
     l->run_blocks -= blocks;
+    l->job->hashed_byte_count += 64 * blocks;
     if (l->run_blocks > 0) return;
     if (!l->is_padded) {
         load_run(l);
@@ -88,8 +110,9 @@ static void advance(lane *l, size_t blocks) {
     }
     for (int i = 0; i < 8; i++) {
         uint32_t word = __builtin_bswap32(l->context.h[i]);
-        memcpy(l->digest + 4 * i, &word, 4);
+        memcpy(l->job->value + 4 * i, &word, 4);
     }
+    l->job->is_complete = true;
 }
 
 size_t ingestd_sha256_lanes_used(unsigned features, size_t count) {
@@ -116,20 +139,23 @@ static void compress(lane *const lanes[], size_t count, size_t blocks) {
     for (size_t n = 0; n < count; n++) SHA256_Update(&lanes[n]->context, lanes[n]->run, 64 * blocks);
 }
 
-static void hash_in_lanes(unsigned features, const ingestd_sha256_message *messages, size_t count, uint8_t *digests) {
+/// Suspends the jobs in progress once fewer than `fewest` remain.
+static void hash_in_lanes(unsigned features, ingestd_sha256_job *const *jobs, size_t count, size_t fewest) {
     // The first `busy` entries of `lanes` hold a message. A lane points into itself, so only pointers move.
     lane storage[16], *lanes[16];
     for (int n = 0; n < 16; n++) lanes[n] = &storage[n];
-    size_t busy = 0, next = 0;
-    while (busy > 0 || next < count) {
+    size_t busy = 0, next = 0, block_count = 0, step_count = 0;
+    while (busy + count - next >= fewest || !may_suspend(lanes, busy)) {
         // Near the end the width shrinks, and the messages in progress continue in a narrower kernel.
         size_t width = ingestd_sha256_lanes_used(features, busy + count - next);
-        for (; busy < width; busy++, next++) start_message(lanes[busy], &messages[next], digests + 32 * next);
+        for (; busy < width; busy++, next++) resume(lanes[busy], jobs[next]);
         size_t blocks = SIZE_MAX;
         for (size_t n = 0; n < width; n++) {
             if (lanes[n]->run_blocks < blocks) blocks = lanes[n]->run_blocks;
         }
         compress(lanes, width, blocks);
+        block_count += width * blocks;
+        step_count += blocks;
         for (size_t n = width; n-- > 0;) {
             lane *l = lanes[n];
             advance(l, blocks);
@@ -138,17 +164,30 @@ static void hash_in_lanes(unsigned features, const ingestd_sha256_message *messa
             lanes[busy] = l;
         }
     }
+    for (size_t n = 0; n < busy; n++) memcpy(lanes[n]->job->value, lanes[n]->context.h, sizeof lanes[n]->job->value);
+    total_block_count += block_count;
+    total_step_count += step_count;
+}
+
+void ingestd_sha256_advance(unsigned features, ingestd_sha256_job *const *jobs, size_t count) {
+    if (count > 0) hash_in_lanes(features, jobs, count, ingestd_sha256_lanes_used(features, count));
 }
 
 void ingestd_sha256_batch(unsigned features, const ingestd_sha256_message *messages, size_t count, void *digests) {
-    if (ingestd_sha256_lanes_used(features, count) > 1) {
-        hash_in_lanes(features, messages, count, digests);
-        return;
+    enum { GROUP_COUNT = 128 };
+    ingestd_sha256_job storage[GROUP_COUNT], *jobs[GROUP_COUNT];
+    for (size_t first = 0; first < count; first += GROUP_COUNT) {
+        size_t length = count - first < GROUP_COUNT ? count - first : GROUP_COUNT;
+        for (size_t n = 0; n < length; n++) {
+            storage[n] = (ingestd_sha256_job){.message = messages[first + n]};
+            jobs[n] = &storage[n];
+        }
+        hash_in_lanes(features, jobs, length, 1);
+        for (size_t n = 0; n < length; n++) memcpy((uint8_t *)digests + 32 * (first + n), storage[n].value, 32);
     }
-    for (size_t i = 0; i < count; i++) {
-        SHA256_CTX context;
-        SHA256_Init(&context);
-        for (int p = 0; p < 3; p++) SHA256_Update(&context, messages[i].parts[p].start, messages[i].parts[p].count);
-        SHA256_Final((uint8_t *)digests + 32 * i, &context);
-    }
+}
+
+ingestd_sha256_totals ingestd_sha256_load_totals(void) {
+    size_t lane_count = ingestd_sha256_lanes_used(ingestd_sha256_default_features(), 16);
+    return (ingestd_sha256_totals){64 * total_block_count, 64 * lane_count * total_step_count};
 }

@@ -14,7 +14,7 @@ typedef struct {
     const uint8_t *run;
     size_t run_blocks;
     bool is_padded;
-    uint8_t *digest;
+    ingestd_sha256_job *job;
     /// Holds a block that spans parts, or the padded end of the message.
     uint8_t buffer[128];
 } lane;

@@ -9,6 +9,14 @@ package struct FragmentBlock: Sendable {
     struct Content {
         var prefix: [UInt8] = []
         let body: ByteBuffer
+
+        /// Valid for as long as this value exists.
+        var message: BatchSHA256.Parts {
+            (
+                prefix.withUnsafeBytes { $0 }, body.withUnsafeReadableBytes { $0 },
+                FragmentBlock.empty
+            )
+        }
     }
 
     package let cid: CID
@@ -17,13 +25,14 @@ package struct FragmentBlock: Sendable {
     /// The rest of the section.
     package let body: ByteBuffer
 
-    /// Hashes the blocks together.
+    /// Hashes the blocks together, on the calling thread.
     static func seal(_ contents: [Content]) -> [FragmentBlock] {
-        let prefixes = contents.map { ByteBuffer(bytes: $0.prefix) }
-        let hashed = prefixes.withReadableBytes { prefixes in
-            contents.map(\.body).withReadableBytes { cids(of: Array(zip(prefixes, $0))) }
-        }
-        return zip(hashed, contents).map { cid, content in
+        blocks(of: contents, digests: BatchSHA256.digests(ofParts: contents.map(\.message)))
+    }
+
+    /// - Parameter digests: Those of the contents' messages.
+    static func blocks(of contents: [Content], digests: [[UInt8]]) -> [FragmentBlock] {
+        zip(digests.map(cid(digest:)), contents).map { cid, content in
             let byteCount = content.prefix.count + content.body.readableBytes
             let head = sectionHead(cid, byteCount: byteCount) + content.prefix
             return FragmentBlock(cid: cid, head: ByteBuffer(bytes: head), body: content.body)
@@ -34,11 +43,8 @@ package struct FragmentBlock: Sendable {
     static func firstCorrupt(of sections: [UnsafeRawBufferPointer], blockByteCount: Int) -> Int? {
         let expected = FragmentLayout.sectionByteCount(blockByteCount)
         if let index = sections.firstIndex(where: { $0.count != expected }) { return index }
-        let hashed = cids(
-            of: sections.map {
-                (empty, UnsafeRawBufferPointer(rebasing: $0.suffix(blockByteCount)))
-            }
-        )
+        let blocks = sections.map { UnsafeRawBufferPointer(rebasing: $0.suffix(blockByteCount)) }
+        let hashed = BatchSHA256.digests(of: blocks).map(cid(digest:))
         return sections.indices.first {
             !sections[$0].starts(with: sectionHead(hashed[$0], byteCount: blockByteCount))
         }
@@ -52,13 +58,9 @@ package struct FragmentBlock: Sendable {
         return head
     }
 
-    private static func cids(
-        of blocks: [(UnsafeRawBufferPointer, UnsafeRawBufferPointer)]
-    ) -> [CID] {
-        BatchSHA256.digests(ofParts: blocks.map { ($0, $1, empty) }).map { digest in
-            digest.withUnsafeBytes {
-                CID(version: .v1, codec: .raw, hashFunction: .sha2_256, digest: $0)
-            }
+    private static func cid(digest: [UInt8]) -> CID {
+        digest.withUnsafeBytes {
+            CID(version: .v1, codec: .raw, hashFunction: .sha2_256, digest: $0)
         }
     }
 }

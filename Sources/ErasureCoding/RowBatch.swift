@@ -1,3 +1,4 @@
+import Hashing
 import NIOCore
 import ShardPlanner
 import ShardStorage
@@ -17,13 +18,20 @@ package struct RowBatch: Sendable {
     /// The memory for its data and parity cells, at most.
     package var byteCount: Int { rows.count * layout.fragmentCount * FragmentLayout.cellByteCount }
 
-    /// Computes parity and CIDs.
+    /// Computes parity on the calling thread, and starts computing the CIDs.
     ///
-    /// - Returns: For each fragment, one block for each row.
-    package func encode() -> [[FragmentBlock]] {
-        let blocks = FragmentBlock.seal(rows.flatMap(cells(row:)))
-        return (0..<layout.fragmentCount).map { fragment in
-            stride(from: fragment, to: blocks.count, by: layout.fragmentCount).map { blocks[$0] }
+    /// - Parameter completion: Receives, for each fragment, one block for each row.
+    package func encode(
+        ticket: HashTicket = HashTicket(),
+        completion: @escaping @Sendable ([[FragmentBlock]]) -> Void
+    ) {
+        let contents = rows.flatMap(cells(row:))
+        ticket.submit(contents.map(\.message)) { [count = layout.fragmentCount] digests in
+            let blocks = FragmentBlock.blocks(of: contents, digests: digests)
+            completion(
+                (0..<count).map { fragment in
+                    stride(from: fragment, to: blocks.count, by: count).map { blocks[$0] }
+                })
         }
     }
 

@@ -12,7 +12,7 @@ package struct ImportWorkshop: Sendable {
         let count = ProcessorCount.available
         // The one thread that reads and cuts comes first: once it waits, so do all others.
         workers = try WorkerPool(name: "hash", threadCount: count, niceness: 5)
-        slabs = SlabPool(spareCount: 10 + count)
+        slabs = SlabPool(spareCount: 20 + 2 * count)
         scratch = Self.makeScratch()
     }
 

@@ -21,15 +21,13 @@ package final class ImportPipeline {
     private let sink: any BlockSink
     private let finder: any ChunkBoundaryFinder
     private let leafEncoder: LeafEncoder
-    private let laneCount: Int
     private var importer: TreeImporter
     private let spool: OutputSpool
 
     private var current: Slab
-    /// Whether a unit is held for the successor of `current`, so that handing in bytes never waits.
+    /// Whether memory is held for the successor of `current`, so that handing in bytes never waits.
     private var isNextReserved = true
     private var inFlight: [Slab] = []
-    private let narrowByteCount: Int
     /// Start of the bytes of `current` that belong to no chunk yet.
     private var pendingOffset = 0
     /// Where `current` counts as full: after the last whole chunk of a fixed size, or its end.
@@ -55,8 +53,7 @@ package final class ImportPipeline {
 
     package init(
         options: ImportOptions, sink: any BlockSink, scratch: any ScratchSpace,
-        workers: WorkerPool, slabs: SlabPool, isRecorded: Bool = false,
-        laneCount: Int = BatchSHA256.laneCount
+        workers: WorkerPool, slabs: SlabPool, isRecorded: Bool = false
     ) throws {
         self.options = options
         self.sink = sink
@@ -64,16 +61,15 @@ package final class ImportPipeline {
         share = SlabShare(of: slabs, workers: workers)
         finder = options.chunker.makeBoundaryFinder()
         leafEncoder = LeafEncoder(options)
-        self.laneCount = options.hashFunction == .sha2_256 ? laneCount : 1
         let spool = OutputSpool(scratch: scratch)
         self.spool = spool
         records = isRecorded ? [] : nil
         importer = try TreeImporter(options: options, scratch: scratch, sink: spool.write)
-        narrowByteCount = SlabPool.narrowByteCount(
-            maximumChunkByteCount: options.chunker.maximumChunkByteCount, laneCount: self.laneCount)
-        current = Slab(byteCount: narrowByteCount)
-        let isAcquired = share.acquire(2)
-        precondition(isAcquired, "every import owns two units")
+        // A carried-over tail and a whole chunk must fit together.
+        let fitsOneUnit = options.chunker.maximumChunkByteCount <= SlabPool.unitByteCount / 2
+        current = Slab(unitCount: fitsOneUnit ? 1 : 2)
+        let isAcquired = share.acquire(2 * current.unitCount)
+        precondition(isAcquired, "every import owns two slabs")
         updateUsableEnd()
     }
 
@@ -93,12 +89,12 @@ package final class ImportPipeline {
 
     private var areWorkersSaturated: Bool {
         share.saturatesWorkers(
-            batchCount: inFlight.count, unitCount: inFlight.reduce(0) { $0 + $1.unitCount })
+            batchCount: inFlight.count, blockCount: inFlight.reduce(0) { $0 + $1.chunks.count })
     }
 
     private func reserveNextSlab() async throws {
         guard !isNextReserved else { return }
-        while !share.acquire(1) { try await settleOldest() }
+        while !share.acquire(current.unitCount) { try await settleOldest() }
         isNextReserved = true
     }
 
@@ -133,7 +129,7 @@ package final class ImportPipeline {
     /// Adds a file's bytes to the open file, read straight into the slabs. Waits as `prepare()` does,
     /// and ends when its task is cancelled.
     ///
-    /// Where chunks have a fixed size, the worker that hashes a slab also reads it; other chunkers
+    /// Where chunks have a fixed size, a worker reads the slab; other chunkers
     /// have to see the bytes first, so these are read here.
     ///
     /// - Parameters:
@@ -356,7 +352,7 @@ package final class ImportPipeline {
         }
         precondition(isNextReserved, "more bytes than prepare() made room for")
         isNextReserved = false
-        let next = Slab(byteCount: (isFull ? acquireWideSlab() : nil) ?? narrowByteCount)
+        let next = Slab(unitCount: full.unitCount)
         if tail > 0 {
             next.buffer.base.copyMemory(from: full.buffer.base + pendingOffset, byteCount: tail)
         }
@@ -369,26 +365,9 @@ package final class ImportPipeline {
         updateUsableEnd()
     }
 
-    /// Extends the reserved unit to a slab with a chunk for every lane, if the pool has enough spares.
-    /// Short imports keep narrow slabs, which reach the workers sooner.
-    ///
-    /// - Returns: The slab's size.
-    private func acquireWideSlab() -> Int? {
-        guard case .size(let chunkByteCount) = options.chunker.kind,
-            let count = SlabPool.wideUnitCount(
-                blockByteCount: chunkByteCount, laneCount: laneCount),
-            contentByteCount >= count * SlabPool.unitByteCount,
-            share.acquire(count)
-        else { return nil }
-        // The extra unit reserves the successor, so the import never depends on further spares.
-        isNextReserved = true
-        return count * SlabPool.unitByteCount
-    }
-
     private func submitCurrent() {
         inFlight.append(current)
-        current.submit(
-            to: workers, encoder: leafEncoder, function: options.hashFunction, laneCount: laneCount)
+        current.submit(to: workers, encoder: leafEncoder, function: options.hashFunction)
     }
 
     private func cutChunks(isFinal: Bool) throws {

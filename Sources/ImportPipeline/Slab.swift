@@ -1,3 +1,4 @@
+import Hashing
 import Importer
 import Multiformats
 import PosixIO
@@ -19,11 +20,11 @@ enum ImportStep: Sendable {
 
 /// A large buffer of input bytes with the chunks cut from it and the steps that use them.
 ///
-/// Work crosses threads once per slab, not once per chunk: the importing task fills it, one worker
-/// hashes all of its chunks, and the importing task then takes the steps in order.
+/// Work crosses threads once per slab, not once per chunk: the importing task fills it, other threads
+/// hash all of its chunks, and the importing task then takes the steps in order.
 ///
 /// `@unchecked Sendable`: exactly one side owns the contents at any time. The importing task owns
-/// them until `submit` and again after `hashed()` returned; between the two the worker does. The
+/// them until `submit` and again after `hashed()` returned; between the two it only counts the chunks. The
 /// hand-overs go through the completion.
 final class Slab: @unchecked Sendable {
     struct Chunk {
@@ -31,7 +32,7 @@ final class Slab: @unchecked Sendable {
         var byteCount: Int
     }
 
-    /// Bytes that the worker reads from a file right before it hashes them.
+    /// Bytes that a worker reads from a file before they are hashed.
     struct Fill {
         let file: FileDescriptor
         var fileOffset: Int
@@ -49,89 +50,107 @@ final class Slab: @unchecked Sendable {
     /// By ascending offset in the buffer.
     var fills: [Fill] = []
     private(set) var cids: [CID] = []
-    private var hashing: Completion<Void>?
+    private let hashing = Completion<Void>()
+    private var ticket: HashTicket?
 
-    init(byteCount: Int) {
-        buffer = .pooled(byteCount: byteCount)
+    init(unitCount: Int) {
+        buffer = .pooled(byteCount: unitCount * SlabPool.unitByteCount)
     }
 
     /// What the slab counts for in the `SlabPool`.
-    var unitCount: Int { max(1, buffer.byteCount / SlabPool.unitByteCount) }
+    var unitCount: Int { buffer.byteCount / SlabPool.unitByteCount }
 
     func bytes(of chunk: Chunk) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(start: buffer.base + chunk.offset, count: chunk.byteCount)
     }
 
-    /// Hands the chunks to a worker. Until `hashed()` has returned, nobody else may touch the slab.
-    func submit(
-        to workers: WorkerPool, encoder: LeafEncoder, function: HashFunction, laneCount: Int
-    ) {
-        hashing = workers.start { [self] in try hashChunks(encoder, function, laneCount) }
-    }
-
-    /// Waits until the worker is done with the slab.
-    func hashed() async throws {
-        try await hashing?.value()
-    }
-
-    var isHashed: Bool { hashing?.isDone ?? false }
-
-    private static let smallestFillByteCount = 256 << 10
-
-    /// Does the fills as far as they lie below `end` in the buffer.
-    private func fill(upTo end: Int) throws {
-        while let first = fills.first, first.bufferOffset < end {
-            let count = min(first.byteCount, end - first.bufferOffset)
-            try first.file.readAll(
-                into: UnsafeMutableRawBufferPointer(
-                    start: buffer.base + first.bufferOffset, count: count),
-                at: first.fileOffset)
-            try first.check(count)
-            if count == first.byteCount {
-                fills.removeFirst()
-            } else {
-                fills[0].fileOffset += count
-                fills[0].bufferOffset += count
-                fills[0].byteCount -= count
+    /// Starts computing the CIDs. The slab must not change until `hashed()` has returned.
+    func submit(to workers: WorkerPool, encoder: LeafEncoder, function: HashFunction) {
+        let ticket = HashTicket(isBulk: !fills.isEmpty)
+        self.ticket = ticket
+        let start: @Sendable () -> Void = { [self] in
+            do {
+                try fill()
+                try hash(encoder, function, ticket: ticket)
+            } catch {
+                hashing.resolve(.failure(error))
             }
+        }
+        if fills.isEmpty, function == .sha2_256, chunks.count <= Self.sharedChunkLimit {
+            start()
+        } else {
+            workers.submit(start)
         }
     }
 
-    /// Chunks that are hashed together, at most.
-    private static let batchChunkCount = 64
+    /// Waits until no other thread uses the slab.
+    func hashed() async throws {
+        try await ticket?.wait(for: hashing)
+    }
 
-    private func hashChunks(_ encoder: LeafEncoder, _ function: HashFunction, _ laneCount: Int)
-        throws
-    {
+    var isHashed: Bool { hashing.isDone }
+
+    private func fill() throws {
+        for part in exchange(&fills, with: []) {
+            try part.file.readAll(
+                into: .init(start: buffer.base + part.bufferOffset, count: part.byteCount),
+                at: part.fileOffset)
+            try part.check(part.byteCount)
+        }
+    }
+
+    /// More chunks fill the lanes without the `HashService`, where each of them would cost memory.
+    private static let sharedChunkLimit = 256
+
+    private func hash(_ encoder: LeafEncoder, _ function: HashFunction, ticket: HashTicket) throws {
+        if function == .sha2_256, chunks.count <= Self.sharedChunkLimit {
+            let leaves = FramedLeaves(chunks.map(bytes(of:)), encoder: encoder)
+            return ticket.submit(leaves.blocks) { [self] digests in
+                cids = leaves.cids(from: digests)
+                hashing.resolve(.success(()))
+            }
+        }
+        ticket.withdraw()
         let hasher = try BlockHasher(function)
+        while cids.count < chunks.count {
+            let group = chunks[cids.count...].prefix(Self.sharedChunkLimit)
+            cids += try FramedLeaves(group.map(bytes(of:)), encoder: encoder).cids(using: hasher)
+        }
+        hashing.resolve(.success(()))
+    }
+}
+
+/// Chunks with the frames that make leaf blocks of them.
+///
+/// `@unchecked Sendable`: the memory does not change after initialization.
+private final class FramedLeaves: @unchecked Sendable {
+    let blocks: [BatchSHA256.Parts]
+    private let encoder: LeafEncoder
+    private let frames: UnsafeMutableRawBufferPointer
+
+    init(_ chunks: [UnsafeRawBufferPointer], encoder: LeafEncoder) {
         let width = LeafEncoder.maximumFrameByteCount
         let frames = UnsafeMutableRawBufferPointer.allocate(
-            byteCount: Self.batchChunkCount * width, alignment: 8)
-        defer { frames.deallocate() }
-        cids.reserveCapacity(chunks.count)
-        var filledEnd = 0
-        while cids.count < chunks.count {
-            let batch = nextBatch(laneCount: laneCount)
-            if let last = batch.last, last.offset + last.byteCount > filledEnd {
-                filledEnd = max(
-                    last.offset + last.byteCount, filledEnd + Self.smallestFillByteCount)
-                try fill(upTo: filledEnd)
-            }
-            let blocks = batch.enumerated().map { position, chunk -> BatchSHA256.Parts in
-                let frame = UnsafeMutableRawBufferPointer(rebasing: frames[(position * width)...])
-                let (prefix, suffix) = encoder.parts(chunkByteCount: chunk.byteCount, frame)
-                return (prefix, bytes(of: chunk), suffix)
-            }
-            cids += try encoder.cids(of: blocks, hasher: hasher)
+            byteCount: chunks.count * width, alignment: 8)
+        blocks = chunks.enumerated().map { position, chunk in
+            let frame = UnsafeMutableRawBufferPointer(rebasing: frames[(position * width)...])
+            let (prefix, suffix) = encoder.parts(chunkByteCount: chunk.count, frame)
+            return (prefix, chunk, suffix)
         }
+        self.encoder = encoder
+        self.frames = frames
     }
 
-    /// Large chunks that must be read first go one per lane, so that they are hashed while cached.
-    private func nextBatch(laneCount: Int) -> ArraySlice<Chunk> {
-        let rest = chunks[cids.count...]
-        guard !fills.isEmpty else { return rest.prefix(Self.batchChunkCount) }
-        let pairCount = max(1, Self.smallestFillByteCount / max(1, chunks[cids.count].byteCount))
-        return rest.prefix(min(max(laneCount, 2 * pairCount), Self.batchChunkCount))
+    deinit { frames.deallocate() }
+
+    func cids(from digests: [[UInt8]]) -> [CID] {
+        withExtendedLifetime(self) { zip(blocks, digests).map(encoder.cid(of:digest:)) }
+    }
+
+    func cids(using hasher: BlockHasher) throws -> [CID] {
+        defer { withExtendedLifetime(self) {} }
+        if hasher.function == .sha2_256 { return cids(from: BatchSHA256.digests(ofParts: blocks)) }
+        return try blocks.map { try encoder.cid($0.prefix, $0.payload, $0.suffix, hasher: hasher) }
     }
 }
 

@@ -1,8 +1,10 @@
+import Multiformats
 import PosixIO
 
 /// The units of a `SlabPool` that one import holds. One task uses it.
 package final class SlabShare {
-    private static let ownedUnitCount = 2
+    /// Two slabs for chunks of the largest size.
+    private static let ownedUnitCount = 4
 
     private let spares: Quota
     private let workerCount: Int
@@ -30,8 +32,8 @@ package final class SlabShare {
     }
 
     /// Whether these batches occupy every worker, so that another one would only wait.
-    package func saturatesWorkers(batchCount: Int, unitCount: Int) -> Bool {
-        batchCount >= workerCount + 2 || unitCount >= workerCount * SlabPool.wideUnitCount
+    package func saturatesWorkers(batchCount: Int, blockCount: Int) -> Bool {
+        batchCount >= workerCount + 2 && blockCount >= workerCount * BatchSHA256.laneCount
     }
 
     private static func spareCount(in unitCount: Int) -> Int { max(0, unitCount - ownedUnitCount) }

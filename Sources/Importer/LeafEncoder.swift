@@ -54,27 +54,25 @@ package struct LeafEncoder: Sendable {
         _ prefix: UnsafeRawBufferPointer, _ chunk: UnsafeRawBufferPointer,
         _ suffix: UnsafeRawBufferPointer, hasher: BlockHasher
     ) throws(HashError) -> CID {
-        if let inlineLimit, prefix.count + chunk.count + suffix.count <= inlineLimit {
-            let block = Array(prefix) + Array(chunk) + Array(suffix)
-            return block.withUnsafeBytes { CID.identity(codec: codec, data: $0) }
-        }
+        if let inline = inlineCID(of: (prefix, chunk, suffix)) { return inline }
         return try hasher.cid(version: version, codec: codec, prefix, chunk, suffix)
     }
 
-    /// The CIDs of several leaf blocks. With sha2-256, they are hashed in parallel lanes.
-    package func cids(of blocks: [BatchSHA256.Parts], hasher: BlockHasher) throws -> [CID] {
-        guard hasher.function == .sha2_256 else {
-            return try blocks.map { try cid($0.prefix, $0.payload, $0.suffix, hasher: hasher) }
-        }
-        return try zip(blocks, BatchSHA256.digests(ofParts: blocks)).map { block, digest in
-            let byteCount = block.prefix.count + block.payload.count + block.suffix.count
-            if let inlineLimit, byteCount <= inlineLimit {
-                return try cid(block.prefix, block.payload, block.suffix, hasher: hasher)
-            }
-            return digest.withUnsafeBytes {
+    /// The CID of a leaf block whose sha2-256 digest is known.
+    package func cid(of block: BatchSHA256.Parts, digest: [UInt8]) -> CID {
+        inlineCID(of: block)
+            ?? digest.withUnsafeBytes {
                 CID(version: version, codec: codec, hashFunction: .sha2_256, digest: $0)
             }
+    }
+
+    private func inlineCID(of block: BatchSHA256.Parts) -> CID? {
+        let (prefix, chunk, suffix) = block
+        guard let inlineLimit, prefix.count + chunk.count + suffix.count <= inlineLimit else {
+            return nil
         }
+        let bytes = Array(prefix) + Array(chunk) + Array(suffix)
+        return bytes.withUnsafeBytes { CID.identity(codec: codec, data: $0) }
     }
 
     /// A leaf block in one piece, for a file whose only leaf is its root.

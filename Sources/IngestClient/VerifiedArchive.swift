@@ -1,17 +1,19 @@
 import FileImport
+import Hashing
 import Multiformats
 import PosixIO
 
 /// The blocks of a CAR in the order they arrive, each verified against its CID. Workers verify
 /// while more blocks arrive.
 package struct VerifiedArchive {
-    /// Bytes that have arrived and not been taken. It exceeds one batch, so that the next one arrives
-    /// during its verification.
-    private static let windowByteCount = max(8 << 20, (BatchSHA256.laneCount + 1) << 20)
+    /// Bytes that have arrived and not been taken. More blocks arrive while enough for all lanes
+    /// are verified.
+    private static let windowByteCount = max(8 << 20, 2 * BatchSHA256.laneCount << 20)
 
     private struct Batch {
         let sections: [CARReader.Section]
         let byteCount: Int
+        let ticket: HashTicket
         let verification: Completion<Void>
     }
 
@@ -50,7 +52,7 @@ package struct VerifiedArchive {
             try await receive()
             guard !underWay.isEmpty else { return nil }
             let batch = underWay.removeFirst()
-            try await batch.verification.value()
+            try await batch.ticket.wait(for: batch.verification)
             waitingByteCount -= batch.byteCount
             ready = batch.sections[...]
         }
@@ -69,7 +71,7 @@ package struct VerifiedArchive {
             let events = try piece.withBytes { try reader.feed($0) }
             for case .section(let section) in events {
                 collected.append(section)
-                if collected.fillsAllLanes { submit() }
+                if collected.isFull { submit() }
             }
         }
     }
@@ -80,19 +82,14 @@ package struct VerifiedArchive {
         // CIDs count too, so that the window also bounds an archive of empty blocks.
         let byteCount = batch.blocks.reduce(batch.byteCount) { $0 + $1.cid.byteCount }
         waitingByteCount += byteCount
-        let verification: Completion<Void> = workers.start {
-            guard let corrupt = try batch.firstMismatch() else { return }
-            throw VerificationError.wrongBytes(corrupt.cid)
+        let ticket = HashTicket()
+        let verification: Completion<Void> = ticket.verify(batch, otherwiseOn: workers) {
+            guard let corrupt = $0.firstIndex(of: false) else { return }
+            throw VerificationError.wrongBytes(batch.blocks[corrupt].cid)
         }
         underWay.append(
-            Batch(sections: batch.blocks, byteCount: byteCount, verification: verification))
-    }
-}
-
-extension BlockBatch {
-    /// Like `isFull`, but also with large blocks. A client can afford the memory that a daemon cannot.
-    var fillsAllLanes: Bool {
-        isFull
-            && (blocks.count >= BatchSHA256.laneCount || byteCount >= BatchSHA256.laneCount << 20)
+            Batch(
+                sections: batch.blocks, byteCount: byteCount, ticket: ticket,
+                verification: verification))
     }
 }

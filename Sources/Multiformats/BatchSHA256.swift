@@ -33,15 +33,17 @@ package enum BatchSHA256 {
     package static func digests(
         ofParts messages: [Parts], features: UInt32 = defaultFeatures
     ) -> [[UInt8]] {
-        let inputs = messages.map {
-            ingestd_sha256_message(parts: (part($0.prefix), part($0.payload), part($0.suffix)))
-        }
+        let inputs = messages.map(message(of:))
         return withUnsafeTemporaryAllocation(byteCount: 32 * inputs.count, alignment: 8) { output in
             ingestd_sha256_batch(features, inputs, inputs.count, output.baseAddress)
             return stride(from: 0, to: 32 * inputs.count, by: 32).map {
                 Array(output[$0..<$0 + 32])
             }
         }
+    }
+
+    package static func message(of parts: Parts) -> ingestd_sha256_message {
+        ingestd_sha256_message(parts: (part(parts.prefix), part(parts.payload), part(parts.suffix)))
     }
 
     private static func part(_ bytes: UnsafeRawBufferPointer) -> ingestd_sha256_part {

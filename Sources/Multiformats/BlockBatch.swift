@@ -1,6 +1,7 @@
 /// A block with the CID that it claims to have.
 package protocol VerifiableBlock {
     var cid: CID { get }
+    /// The bytes must be on the heap, and keep their address for as long as this value exists.
     func withBytes<Value>(_ body: (UnsafeRawBufferPointer) -> Value) -> Value
 }
 
@@ -16,8 +17,6 @@ package struct BlockBatch<Block: VerifiableBlock> {
     package static var maximumBlockCount: Int { 1024 }
     /// Enough work to justify a hand-off to another thread.
     private static var minimumByteCount: Int { 1 << 20 }
-    /// Bounds the recursion that borrows the bytes of the blocks.
-    private static var borrowLimit: Int { 128 }
 
     package private(set) var blocks: [Block] = []
     package private(set) var byteCount = 0
@@ -78,22 +77,9 @@ package struct BlockBatch<Block: VerifiableBlock> {
     }
 
     private func sha256Digests() -> [[UInt8]] {
-        let selected = blocks.filter { Self.isSHA256($0.cid) }
-        return stride(from: 0, to: selected.count, by: Self.borrowLimit).flatMap { start in
-            var borrowed: [UnsafeRawBufferPointer] = []
-            return Self.digests(of: selected[start...].prefix(Self.borrowLimit), after: &borrowed)
-        }
-    }
-
-    /// Nests `withBytes`, because all pointers must be valid at the same time.
-    private static func digests(
-        of rest: ArraySlice<Block>, after borrowed: inout [UnsafeRawBufferPointer]
-    ) -> [[UInt8]] {
-        guard let block = rest.first else { return BatchSHA256.digests(of: borrowed) }
-        return block.withBytes { bytes in
-            borrowed.append(bytes)
-            return digests(of: rest.dropFirst(), after: &borrowed)
-        }
+        defer { withExtendedLifetime(blocks) {} }
+        return BatchSHA256.digests(
+            of: blocks.filter { Self.isSHA256($0.cid) }.map { $0.withBytes { $0 } })
     }
 }
 

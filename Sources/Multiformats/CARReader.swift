@@ -17,6 +17,13 @@ package struct CARReader {
         package let offset: UInt64
     }
 
+    /// The input as it arrives, for a caller that collects blocks in its own memory.
+    package enum Part {
+        case header(CARHeader)
+        /// Bytes of a block from `start` on, as a slice of the input. See `Section` for `offset`.
+        case block(CID, byteCount: Int, offset: UInt64, start: Int, bytes: UnsafeRawBufferPointer)
+    }
+
     /// The longest header read, in bytes: roots for any real purpose.
     package static let maximumHeaderByteCount = 1 << 20
     /// The largest block read, in bytes: what IPFS programs exchange.
@@ -72,6 +79,8 @@ package struct CARReader {
     private var v2Header: CARv2.Header?
 
     private let blockLimit: Int
+    /// How much of the present block has arrived.
+    private var arrivedByteCount: Int
 
     /// - Parameters:
     ///   - state: Where another reader stood, which this one goes on from.
@@ -85,6 +94,7 @@ package struct CARReader {
         (phase, position) = (state.phase, state.position)
         (itemOffset, v2Header) = (state.itemOffset, state.v2Header)
         self.pending = pending
+        arrivedByteCount = pending.count
     }
 
     package var state: State {
@@ -101,6 +111,26 @@ package struct CARReader {
     package mutating func next(
         from input: inout UnsafeRawBufferPointer
     ) throws(CARError) -> Event? {
+        switch try nextPart(from: &input) {
+        case nil: return nil
+        case .header(let header): return .header(header)
+        case .block(let cid, let byteCount, let offset, _, let bytes):
+            pending.reserveCapacity(byteCount)
+            pending.append(contentsOf: bytes)
+            guard pending.count == byteCount else { return nil }
+            return .section(Section(cid: cid, block: exchange(&pending, with: []), offset: offset))
+        }
+    }
+
+    /// Hands over the beginning of a resumed block. Call it before the first `nextPart`.
+    package mutating func takePendingBlock() -> [UInt8] {
+        if case .block = phase { exchange(&pending, with: []) } else { [] }
+    }
+
+    /// Like `next`, but copies no block, so `pending` never has the bytes of one.
+    package mutating func nextPart(
+        from input: inout UnsafeRawBufferPointer
+    ) throws(CARError) -> Part? {
         while true {
             switch phase {
             case .headerLength:
@@ -116,12 +146,15 @@ package struct CARReader {
             case .sectionHead:
                 guard try readSectionHead(from: &input) else { return nil }
             case .block(let cid, let byteCount, let sectionOffset):
-                guard fillPending(byteCount, from: &input) else { return nil }
-                let section = Section(
-                    cid: cid.cid, block: pending, offset: sectionOffset - payloadOffset)
-                pending = []
-                beginSection()
-                return .section(section)
+                guard !input.isEmpty || byteCount == 0 else { return nil }
+                let start = arrivedByteCount
+                let bytes = UnsafeRawBufferPointer(rebasing: input.prefix(byteCount - start))
+                take(bytes.count, from: &input)
+                arrivedByteCount += bytes.count
+                if arrivedByteCount == byteCount { beginSection() }
+                return .block(
+                    cid.cid, byteCount: byteCount, offset: sectionOffset - payloadOffset,
+                    start: start, bytes: bytes)
             case .ended:
                 take(input.count, from: &input)
                 return nil
@@ -162,7 +195,7 @@ package struct CARReader {
             if let dataEnd { throw .v2DataCut(dataEnd: dataEnd, fileByteCount: position) }
         case .block(let cid, let byteCount, let sectionOffset):
             throw .sectionCut(
-                cid.cid, expected: UInt64(byteCount), found: UInt64(pending.count),
+                cid.cid, expected: UInt64(byteCount), found: UInt64(arrivedByteCount),
                 offset: sectionOffset)
         case .ended: return
         }
@@ -262,7 +295,7 @@ package struct CARReader {
             throw .blockTooLarge(
                 cid, byteCount: blockByteCount, limit: blockLimit, offset: itemOffset)
         }
-        pending.reserveCapacity(Int(blockByteCount))
+        arrivedByteCount = 0
         phase = .block(
             BinaryCID(cid), byteCount: Int(blockByteCount), sectionOffset: itemOffset)
         return true

@@ -115,9 +115,10 @@ package final class FileDescriptor: Sendable {
     /// Opens the same file once more for reading, whatever its name is by now.
     ///
     /// - Parameter isDirect: As when a file is opened by its name.
-    package func reopen(isDirect: Bool) throws(IOError) -> FileDescriptor {
+    package func reopen(isDirect: Bool, forWriting: Bool = false) throws(IOError) -> FileDescriptor
+    {
         let again = DiskSeam.call(.lookUp, path) {
-            open("/proc/self/fd/\(number)", O_RDONLY | O_CLOEXEC)
+            open("/proc/self/fd/\(number)", (forWriting ? O_WRONLY : O_RDONLY) | O_CLOEXEC)
         }
         guard again >= 0 else { throw IOError.current("reopen", path) }
         let file = FileDescriptor(owning: again, path: path)

@@ -39,6 +39,10 @@ package enum MetricFamily: String, CaseIterable, Sendable {
     case fsyncDuration = "ingestd_fsync_duration_seconds"
     case transferDuration = "ingestd_shard_transfer_duration_seconds"
     case deliveries = "ingestd_shard_deliveries_total"
+    case hashedBytes = "ingestd_hashed_bytes_total"
+    case hashLaneBytes = "ingestd_hash_lane_bytes_total"
+    case rangeBytes = "ingestd_shard_read_bytes_total"
+    case hedgedReads = "ingestd_hedged_reads_total"
     case codedShards = "ingestd_shards_erasure_coded"
     case fragments = "ingestd_fragments"
     case usableFree = "ingestd_usable_free_bytes"
@@ -119,6 +123,11 @@ package enum MetricFamily: String, CaseIterable, Sendable {
         case .transferDuration:
             "Duration of successful shard transfers, by direction: send or receive."
         case .deliveries: "Replicas and fragments delivered by uploads, by source: stream or spool."
+        case .hashedBytes: "Bytes of blocks and fragments hashed with SHA-256."
+        case .hashLaneBytes:
+            "Bytes that the same hashing steps could have covered with all SIMD lanes in use."
+        case .rangeBytes: "Bytes that this peer requested from local and remote shard files."
+        case .hedgedReads: "Reads repeated from other files because a holder was overdue."
         case .codedShards: "Shards in the cluster that have fragments."
         case .fragments: "Erasure-coded fragments on this peer."
         case .usableFree:

@@ -51,8 +51,8 @@ final class ArchiveContent: UploadContent {
         for section in try sections(in: piece) { try await archive.add(section) }
     }
 
-    private func sections(in piece: ByteBuffer) throws -> [CARReader.Section] {
-        var sections: [CARReader.Section] = []
+    private func sections(in piece: ByteBuffer) throws -> [PooledSection] {
+        var sections: [PooledSection] = []
         try piece.withUnsafeReadableBytes { bytes in
             var input = bytes
             while let event = try form.next(&input) {

@@ -15,7 +15,7 @@ final class ArchiveImport {
 
     private let sink: UploadSession
     private let scratch: any ScratchSpace
-    private var reader = CARReader()
+    private var reader = SectionReader()
     private var completeness: CARImport?
     private let verifier: SectionVerifier
     /// The checkpoint that is reached when this many batches are stored.
@@ -35,9 +35,9 @@ final class ArchiveImport {
     }
 
     /// The sections that the bytes complete; to be added in their order, before any more bytes are taken.
-    func sections(in bytes: UnsafeRawBufferPointer) throws -> [CARReader.Section] {
+    func sections(in bytes: UnsafeRawBufferPointer) throws -> [PooledSection] {
         byteCount += UInt64(bytes.count)
-        var sections: [CARReader.Section] = []
+        var sections: [PooledSection] = []
         for event in try reader.feed(bytes) {
             switch event {
             case .header(let header):
@@ -49,15 +49,12 @@ final class ArchiveImport {
         return sections
     }
 
-    func beginNextFile() throws {
-        try reader.finish()
-        reader = CARReader()
-    }
+    func beginNextFile() throws { try reader.beginNextFile() }
 
-    func add(_ section: CARReader.Section) async throws {
+    func add(_ section: PooledSection) async throws {
         summary.blockCount += 1
         summary.blockByteCount += section.block.count
-        while !verifier.prepare() { try await storeOldestBatch() }
+        while !verifier.prepare(for: section) { try await storeOldestBatch() }
         verifier.append(section)
     }
 
@@ -70,21 +67,17 @@ final class ArchiveImport {
         try await reachMarkIfDue()
     }
 
-    private func store(_ section: CARReader.Section) async throws {
-        let added = try section.block.withUnsafeBytes { try completeness!.add(section.cid, $0) }
+    private func store(_ section: PooledSection) async throws {
+        defer { withExtendedLifetime(section) {} }
+        let block = section.block
+        let added = try completeness!.add(section.cid, block)
         guard case .new(let facts) = added else { return }
         if !facts.links.isEmpty {
-            try sink.inherited?.note(facts.links, of: section.cid, bytes: section.block)
+            try sink.inherited?.note(facts.links, of: section.cid, bytes: Array(block))
         }
-        // The sink suspends, and an array's address is valid only inside `withUnsafeBytes`.
-        let copy = UnsafeMutableRawBufferPointer.allocate(
-            byteCount: section.block.count, alignment: 16)
-        defer { copy.deallocate() }
-        section.block.withUnsafeBytes { copy.copyMemory(from: $0) }
-        let block = UnsafeRawBufferPointer(copy)
         try await sink.put(section.cid, BlockBytes(payload: block))
         if sink.isIndexed, Skeleton.includes(section.cid, head: block, byteCount: block.count) {
-            record(.node(section.cid, section.block))
+            record(.node(section.cid, Array(block)))
         } else {
             record(.block(section.cid, byteCount: block.count, facts))
         }
@@ -183,6 +176,7 @@ final class ArchiveImport {
     func beginCheckpoint(_ reached: @escaping ImportCheckpoint.Handler) async throws {
         precondition(records != nil && mark == nil, "one recorded checkpoint at a time")
         verifier.submit()
+        reader.releaseSlab()
         mark = (verifier.takenBatchCount + verifier.pendingBatchCount, reader.pending, reached)
         try await reachMarkIfDue()
     }
@@ -220,7 +214,7 @@ final class ArchiveImport {
     ///   - tail: That of the last checkpoint.
     ///   - byteCount: What `byteCount` was.
     func resume(_ state: CARReader.State, tail: [UInt8], byteCount: UInt64) {
-        reader = CARReader(resuming: state, pending: tail)
+        reader = SectionReader(resuming: state, pending: tail)
         self.byteCount = byteCount
     }
 

@@ -138,7 +138,7 @@ final class Daemon: Sendable {
             scrubber: jobs.scrubber, compactor: jobs.compactor, drafts: jobs.drafts,
             repairer: jobs.repairer,
             workers: peer.workers,
-            slabs: SlabPool(spareCount: budget.scaled(12)),
+            slabs: SlabPool(spareCount: budget.scaled(20)),
             etcd: cluster?.probes ?? EtcdProbes())
         s3 = S3Service(
             api.listenerServices, settings: s3Settings,

@@ -36,10 +36,26 @@ struct ReadAheadTests {
         #expect(window.byteCount == ReadWindow.smallestBatchByteCount)
     }
 
-    @Test(arguments: [(48 << 20, 1, 4096), (48 << 20, 4, 8192), (3 << 20, 4, 2048), (1, 1, 256)])
+    @Test(arguments: [
+        (48 << 20, 1, 4096), (48 << 20, 4, 8192), (48 << 20, 8, 16384), (9 << 20, 8, 8192),
+        (3 << 20, 4, 2048), (1, 1, 256),
+    ])
     func batchesFitTheAllowance(allowance: Int, stripeWidth: Int, kibibytes: Int) {
         let size = ReadWindow.batchByteCount(allowance: allowance, stripeWidth: stripeWidth)
         #expect(size == kibibytes << 10)
+    }
+
+    @Test func aHolderIsOverdueLaterIfItHasMoreToSend() async throws {
+        let (latencies, peer) = (PeerLatencies(), try PeerID(publicKey: Array(0..<32)))
+        let start = ContinuousClock.now
+        try await latencies.measure(peer, byteCount: 8 << 20) {
+            #expect(latencies.slowPeers(at: start + .milliseconds(600)).isEmpty)
+            #expect(latencies.slowPeers(at: .now + .seconds(1)) == [peer])
+        }
+        let idle = PeerLatencies()
+        try await idle.measure(peer, byteCount: 4096) {
+            #expect(idle.slowPeers(at: .now + .milliseconds(250)) == [peer])
+        }
     }
 
     @Test func aStalledStreamYieldsItsBatchesOnlyWhenAnotherReaderNeedsMemory() throws {

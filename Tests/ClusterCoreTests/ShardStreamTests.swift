@@ -14,7 +14,7 @@ import Testing
 /// Writers, taps, streams and receivers, connected without a network.
 struct ShardStreamTests {
     private let fixture: StoreFixture
-    private let budget = Quota(8 << 20)
+    private let limits = StreamLimits(memory: MemoryBudget(byteCount: 128 << 20))
     private let upload = UploadID(high: 1, low: 2)
 
     init() throws { fixture = try StoreFixture() }
@@ -30,7 +30,7 @@ struct ShardStreamTests {
     /// The receiver starts only after the writer has finished, so every segment is still queued.
     @Test func queuedSegmentsAreNotOverwritten() async throws {
         let isWritten = OneShot<Void, Never>()
-        let stream = makeStream(into: 0, queueByteCount: 8 << 20) { await isWritten.value() }
+        let stream = makeStream(into: 0, memoryByteCount: 1 << 30) { await isWritten.value() }
         let staged = try await write(7, of: 1 << 20, ReplicaTap(streams: [stream]))
         isWritten.resolve(.success(()))
         _ = try await stream.finish(as: staged.cid)
@@ -58,7 +58,21 @@ struct ShardStreamTests {
         let limits = StreamLimits(memory: MemoryBudget(byteCount: mebibytes << 20))
         let byteCount = limits.queueByteCount(streamCount: streamCount)
         #expect(byteCount == Int(segmentCount * Double(SegmentPool.segmentByteCount)))
-        #expect(limits.budget.acquire(3 * streamCount * byteCount))
+    }
+
+    @Test func theStreamsOfAShardAreAdmittedTogetherAndShareTheMemory() {
+        let limits = StreamLimits(memory: MemoryBudget(byteCount: 256 << 20))
+        let shards = (0..<13).map { _ in StreamAdmission(streamCount: 12, limits: limits) }
+        #expect(shards[..<10].allSatisfy { $0.admit() })
+        #expect(120 * shards[0].queueByteCount <= 48 << 20)
+        #expect(!shards[10].admit())
+
+        // A complete shard makes room, even if one of its holders never responds.
+        shards[0].closeShard()
+        #expect(!shards[10].admit())
+        #expect(shards[11].admit())
+        for _ in 0..<12 { shards[0].endStream() }
+        #expect(!shards[12].admit())
     }
 
     @Test func aFinalFrameWithAnotherCIDIsRejected() async throws {
@@ -75,7 +89,7 @@ struct ShardStreamTests {
         CARWriter.appendSectionHead(block.cid, blockByteCount: block.bytes.count, to: &bytes)
         bytes += block.bytes + ShardFraming.finalFrame(shard: try ListNode.root(of: [block.cid]))
         for count in 0...bytes.count + 1 {
-            let body = PieceQueue(capacity: 1000)
+            let body = PieceQueue()
             body.push([ByteBuffer(bytes: (bytes + [0]).prefix(count))], isLast: true)
             do {
                 _ = try await receive(body, into: count)
@@ -88,10 +102,10 @@ struct ShardStreamTests {
 
     @Test(arguments: [ShardStream.Interruption.slow, .idle, .overBudget])
     func anInterruptedStreamReleasesItsProducer(reason: ShardStream.Interruption) async throws {
-        let budget = Quota(reason == .overBudget ? 0 : 1 << 20)
+        let admission = StreamAdmission(streamCount: reason == .overBudget ? 65 : 1, limits: limits)
         let exited = OneShot<Void, Never>()
         let stream = ShardStream(
-            queueByteCount: 1 << 20, budget: budget, interval: .milliseconds(5)
+            admission: admission, interval: .milliseconds(5)
         ) {
             _ in
             defer { exited.resolve(.success(())) }
@@ -103,7 +117,7 @@ struct ShardStreamTests {
         ])
         if reason == .idle { await exited.value() }
         await #expect(throws: reason) { try await stream.finish(as: StoreFixture.block("x").cid) }
-        #expect(budget.acquire(1 << 20) == (reason != .overBudget))
+        #expect(StreamAdmission(streamCount: 64, limits: limits).admit())
     }
 
     @Test(arguments: [(1, 70_000), (5, 700_001)])
@@ -147,7 +161,8 @@ struct ShardStreamTests {
 
     @Test(.timeLimit(.minutes(10))) func anEncodedBatchIsSentWithoutFurtherInput() async throws {
         let started = OneShot<Void, CancellationError>()
-        let stream = ShardStream(queueByteCount: 1 << 20, budget: budget, interval: .seconds(600)) {
+        let admission = StreamAdmission(streamCount: 1, limits: limits)
+        let stream = ShardStream(admission: admission, interval: .seconds(600)) {
             _ in
             started.resolve(.success(()))
             throw CancellationError()
@@ -225,10 +240,12 @@ struct ShardStreamTests {
     }
 
     private func makeStream(
-        into number: Int, queueByteCount: Int = 1 << 20,
+        into number: Int, memoryByteCount: Int = 128 << 20,
         after prepare: @escaping @Sendable () async -> Void = {}
     ) -> ShardStream {
-        ShardStream(queueByteCount: queueByteCount, budget: budget, interval: .seconds(600)) {
+        let limits = StreamLimits(memory: MemoryBudget(byteCount: memoryByteCount))
+        let admission = StreamAdmission(streamCount: 1, limits: limits)
+        return ShardStream(admission: admission, interval: .seconds(600)) {
             body in
             await prepare()
             let staged = try await receive(body, into: number)

@@ -10,6 +10,8 @@ REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 RECENT_COMMITS = 20
 # A regression in these guarantees loses data, so it must not wait for the rotation.
 ALWAYS_CHECKED = ('Durable', 'Once and not late', 'Fault tolerant', 'Corruption detected', 'Upgradable')
+# No other test would notice a regression in these counts.
+COST_CHECKS = {'large_transfers_fill_the_lanes_and_read_each_byte_once'}
 
 
 def guarantees():
@@ -22,7 +24,7 @@ def guarantees():
 def core(checks):
     """The default tier, and checks of the ci tier that complete the coverage of the guarantees."""
     available = catalog.select(checks, 'ci', '')
-    names = {check.name for check in available if check.tier == 'default'}
+    names = {check.name for check in available if check.tier == 'default'} | COST_CHECKS
     for heading, listed in guarantees().items():
         candidates = sorted(listed & {check.name for check in available})
         if heading in ALWAYS_CHECKED:

@@ -1,6 +1,7 @@
 import ErasureCoding
 import Multiformats
 import NIOCore
+import PosixIO
 import ShardPlanner
 
 /// A shard file with one block, and its fragment files from the production encoder.
@@ -45,5 +46,16 @@ struct CodedShard {
         let root = try ListNode.blocks(for: blocks.map { $0.0 })[0]
         return CARWriter.indexedArchive(
             roots: [root.cid], blocks: blocks + [(root.cid, root.bytes)])
+    }
+}
+
+extension RowBatch {
+    func encode() -> [[FragmentBlock]] {
+        let result = Monitor<[[FragmentBlock]]?>(nil)
+        encode { blocks in
+            result.withLock { $0 = blocks }
+            result.wakeAll()
+        }
+        return result.wait { $0 }
     }
 }

@@ -29,11 +29,10 @@ struct ImportPipelineTests {
     }
 
     /// Chunks that no slab ends with, so that bytes are carried from each slab into the next.
-    @Test(arguments: longVectors, [2, 16])
-    func aChunkGoesOnInTheNextSlab(vector: ImportVector, laneCount: Int) async throws {
+    @Test(arguments: longVectors)
+    func aChunkGoesOnInTheNextSlab(vector: ImportVector) async throws {
         let root = try await Self.importFile(
-            vector, pieceByteCount: 1 << 20, into: BlockRecorder(), slabs: SlabPool(spareCount: 4),
-            laneCount: laneCount)
+            vector, pieceByteCount: 1 << 20, into: BlockRecorder(), slabs: SlabPool(spareCount: 4))
         #expect(root.cid.description == vector.expect.cid)
     }
 
@@ -105,53 +104,25 @@ struct ImportPipelineTests {
         #expect(roots.count == 1)
     }
 
-    /// Without spare slabs, `prepare` waits for a full slab and emits exactly its leaves.
-    @Test(arguments: [
-        (chunkByteCount: 256 << 10, laneCount: 16, chunkCount: 16),
-        (chunkByteCount: 256 << 10, laneCount: 2, chunkCount: 8),
-        (chunkByteCount: 1 << 20, laneCount: 16, chunkCount: 2),
-    ])
-    func aSlabHoldsEnoughChunksForTheLanesIfTheyFit(
-        chunkByteCount: Int, laneCount: Int, chunkCount: Int
-    ) async throws {
-        var overrides = ImportOptions.Overrides()
-        overrides.chunker = "size-\(chunkByteCount)"
-        let recorder = BlockRecorder()
-        let pipeline = try ImportPipeline(
-            options: ImportOptions(profile: .unixfsV1_2025, overrides: overrides), sink: recorder,
-            scratch: MemoryScratch(), workers: Self.workers, slabs: SlabPool(spareCount: 0),
-            laneCount: laneCount)
-        pipeline.beginFile(try ImportPath.cleaning(Array("f".utf8)), EntryMetadata.none)
-        for number in 0..<UInt8(20) where recorder.distinct.isEmpty {
-            let chunk = [UInt8](repeating: number, count: chunkByteCount)
-            try chunk.withUnsafeBytes { try pipeline.append($0) }
-            try await pipeline.prepare()
-        }
-        #expect(recorder.distinct.count == chunkCount)
-    }
-
-    @Test func aLongImportOfLargeChunksFillsTheLanesAndReturnsItsSpares() async throws {
+    @Test func aLongImportOfLargeChunksKeepsToItsShareAndReturnsItsSpares() async throws {
         let options = try ImportOptions(profile: .unixfsV1_2025, overrides: .init())
         var roots: Set<CID> = []
         for spareCount in [0, 4] {
             let (slabs, recorder) = (SlabPool(spareCount: spareCount), BlockRecorder())
-            var largestStep = 0
             do {
                 let pipeline = try ImportPipeline(
                     options: options, sink: recorder, scratch: MemoryScratch(),
-                    workers: Self.workers, slabs: slabs, laneCount: 16)
+                    workers: Self.workers, slabs: slabs)
                 pipeline.beginFile(try ImportPath.cleaning(Array("f".utf8)), EntryMetadata.none)
                 for number in 0..<UInt8(60) {
                     let chunk = [UInt8](repeating: number, count: 1 << 20)
                     try chunk.withUnsafeBytes { try pipeline.append($0) }
-                    let before = recorder.distinct.count
                     try await pipeline.prepare()
-                    largestStep = max(largestStep, recorder.distinct.count - before)
+                    #expect(Int(number) - recorder.distinct.count < 2 * (4 + spareCount))
                 }
                 try pipeline.endFile()
                 roots.insert(try await pipeline.finish().cid)
             }
-            #expect(spareCount == 0 ? largestStep == 2 : largestStep >= 16)
             #expect(slabs.spares.acquire(spareCount) && !slabs.spares.acquire())
         }
         #expect(roots.count == 1)
@@ -170,12 +141,11 @@ struct ImportPipelineTests {
     }
 
     private static func importFile(
-        _ vector: ImportVector, pieceByteCount: Int, into recorder: BlockRecorder, slabs: SlabPool,
-        laneCount: Int = BatchSHA256.laneCount
+        _ vector: ImportVector, pieceByteCount: Int, into recorder: BlockRecorder, slabs: SlabPool
     ) async throws -> ImportedEntry {
         let pipeline = try ImportPipeline(
             options: ImportOptions(vector.opts), sink: recorder, scratch: MemoryScratch(),
-            workers: workers, slabs: slabs, laneCount: laneCount)
+            workers: workers, slabs: slabs)
         let node = vector.input
         guard case .file(let spec) = node.content else { preconditionFailure("not a file") }
         let path = try ImportPath.cleaning(node.name.isEmpty ? Array("f".utf8) : node.name)

@@ -2,6 +2,7 @@ import ErasureCoding
 import Multiformats
 import NIOCore
 import Pinset
+import PosixIO
 import ShardPlanner
 import ShardStorage
 import Testing
@@ -138,5 +139,16 @@ struct RangeReadingTests {
         #expect(budget.usedByteCount == held[0].byteCount)
         held.removeAll()
         #expect(try await waiting.value == 2_000_000)
+    }
+}
+
+extension RowBatch {
+    func encode() -> [[FragmentBlock]] {
+        let result = Monitor<[[FragmentBlock]]?>(nil)
+        encode { blocks in
+            result.withLock { $0 = blocks }
+            result.wakeAll()
+        }
+        return result.wait { $0 }
     }
 }

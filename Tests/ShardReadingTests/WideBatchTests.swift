@@ -1,4 +1,3 @@
-import Dispatch
 import Multiformats
 import NIOCore
 import Pinset
@@ -31,7 +30,7 @@ struct WideBatchTests {
 
     @Test(arguments: [0, 1, 12])
     func aReceiverWritesTheSendersFileWithAnyNumberOfSpareSegments(spareCount: Int) async throws {
-        let receiver = try await makeReceiver(laneCount: 16, spareCount: spareCount)
+        let receiver = try await makeReceiver(spareCount: spareCount)
         try await receiver.take(ByteBuffer(bytes: archive))
         let received = try await receiver.finish()
         let isIdentical =
@@ -40,49 +39,8 @@ struct WideBatchTests {
         #expect(isIdentical)
     }
 
-    /// The only hasher is blocked, so `take` returns only if it does not wait for verification.
-    @Test(arguments: [
-        (blockByteCount: 256 << 10, laneCount: 16, batchSize: 16),
-        (blockByteCount: 256 << 10, laneCount: 2, batchSize: 8),
-        (blockByteCount: 1 << 20, laneCount: 16, batchSize: 16),
-        (blockByteCount: 1 << 20, laneCount: 2, batchSize: 2),
-        (blockByteCount: 2 << 20, laneCount: 16, batchSize: 1),
-    ])
-    func aReceiverContinuesWhileABatchThatFillsTheLanesIsHashed(
-        blockByteCount: Int, laneCount: Int, batchSize: Int
-    ) async throws {
-        let hashers = try WorkerPool(name: "hash", threadCount: 1)
-        let (isBlocked, gate) = (Completion<Void>(), DispatchSemaphore(value: 0))
-        hashers.submit {
-            isBlocked.resolve(.success(()))
-            gate.wait()
-        }
-        try await isBlocked.value()
-        let writer = try await makeWriter(pool: SegmentPool(spareCount: 12))
-        let receiver = ShardReceiver(
-            .stream, writer: writer, hashers: hashers, laneCount: laneCount
-        ) { $0 }
-        var waitingCounts: [Int] = []
-        for block in blocks[...batchSize] {
-            var section: [UInt8] = []
-            CARWriter.appendSectionHead(block.cid, blockByteCount: blockByteCount, to: &section)
-            section += [UInt8](repeating: 255, count: blockByteCount)
-            try await receiver.take(ByteBuffer(bytes: section))
-            waitingCounts.append(hashers.waitingCount)
-        }
-        #expect(waitingCounts == [Int](repeating: 0, count: batchSize) + [1])
-        gate.signal()
-        try await receiver.take(ByteBuffer(bytes: ShardFraming.finalFrame(shard: shard.cid)))
-        let error = await #expect(throws: ShardContentError.self) { try await receiver.finish() }
-        await receiver.abandon()
-        guard case .wrongHash(blocks[0].cid, _) = error else {
-            Issue.record("expected a wrong hash, got \(String(describing: error))")
-            return
-        }
-    }
-
     @Test func aReceiverWithoutSparesVerifiesEachSegmentBeforeTheNext() async throws {
-        let receiver = try await makeReceiver(laneCount: 16, spareCount: 0)
+        let receiver = try await makeReceiver(spareCount: 0)
         let corrupt = corruptArchive(block: 0)
         await #expect(throws: ShardContentError.self) {
             try await receiver.take(ByteBuffer(bytes: corrupt[..<(9 * Self.blockByteCount)]))
@@ -95,13 +53,12 @@ struct WideBatchTests {
         let pool = SegmentPool(spareCount: 12)
         let hashers = try WorkerPool(name: "hash", threadCount: 1)
         func receive() async throws {
-            let receiver = try await makeReceiver(laneCount: 16, pool: pool, hashers: hashers)
+            let receiver = try await makeReceiver(pool: pool, hashers: hashers)
             try await receiver.take(
                 ByteBuffer(bytes: archive[..<(blockCount * Self.blockByteCount)]))
             await receiver.abandon()
         }
         try await receive()
-        try await hashers.run {}
         #expect(pool.spares.acquire(12))
         #expect(!pool.spares.acquire())
     }
@@ -110,7 +67,7 @@ struct WideBatchTests {
     func aReceiverNamesACorruptBlockInEitherSegmentOfABatch(
         number: Int, spareCount: Int
     ) async throws {
-        let receiver = try await makeReceiver(laneCount: 16, spareCount: spareCount)
+        let receiver = try await makeReceiver(spareCount: spareCount)
         let error = await #expect(throws: ShardContentError.self) {
             try await receiver.take(ByteBuffer(bytes: corruptArchive(block: number)))
             _ = try await receiver.finish()
@@ -139,20 +96,20 @@ struct WideBatchTests {
         return corrupt
     }
 
-    private func makeReceiver(laneCount: Int, spareCount: Int) async throws -> ShardReceiver {
+    private func makeReceiver(spareCount: Int) async throws -> ShardReceiver {
         try await makeReceiver(
-            laneCount: laneCount, pool: SegmentPool(spareCount: spareCount),
+            pool: SegmentPool(spareCount: spareCount),
             hashers: fixture.workers)
     }
 
     private func makeReceiver(
-        laneCount: Int, pool: SegmentPool, hashers: WorkerPool
+        pool: SegmentPool, hashers: WorkerPool
     ) async throws -> ShardReceiver {
         let writer = try await makeWriter(pool: pool)
         writer.reservedByteCount = shard.fileByteCount
         return ShardReceiver(
             .archive(shard: shard.cid, blockCount: blocks.count), writer: writer,
-            hashers: hashers, laneCount: laneCount)
+            hashers: hashers)
     }
 
     private func makeWriter(pool: SegmentPool) async throws -> ShardWriter {

@@ -28,3 +28,24 @@ size_t ingestd_sha256_lanes_used(unsigned features, size_t count);
 
 /// Writes one 32-byte digest per message, in order. All of `features` must be available.
 void ingestd_sha256_batch(unsigned features, const ingestd_sha256_message *messages, size_t count, void *digests);
+
+/// A message whose hashing can be suspended. All other fields start as zero.
+typedef struct {
+    ingestd_sha256_message message;
+    size_t hashed_byte_count;
+    bool is_complete;
+    /// The chaining value, and finally the digest.
+    uint8_t value[32];
+} ingestd_sha256_job;
+
+/// Hashes incomplete jobs in order, until a lane would become idle. At least one job completes.
+void ingestd_sha256_advance(unsigned features, ingestd_sha256_job *const *jobs, size_t count);
+
+typedef struct {
+    size_t hashed_byte_count;
+    /// What the same number of steps would have hashed with every lane in use.
+    size_t lane_byte_count;
+} ingestd_sha256_totals;
+
+/// The work of this process so far.
+ingestd_sha256_totals ingestd_sha256_load_totals(void);

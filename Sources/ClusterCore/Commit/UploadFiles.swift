@@ -78,6 +78,7 @@ final class UploadFiles {
     func close(as shard: CID) async throws {
         let file = current
         open = nil
+        file.delivery.endInput()
         // A replayed file was closed before, so it is complete: in staging, or already installed.
         var installed: ShardCopyID?
         if file.writer.isRepeating {

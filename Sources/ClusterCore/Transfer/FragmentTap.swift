@@ -1,5 +1,6 @@
 import AsyncSupport
 import ErasureCoding
+import Hashing
 import NIOCore
 import Pinset
 import PosixIO
@@ -18,7 +19,7 @@ final class FragmentTap: ShardTap {
     private var encoder: FragmentEncoder
     /// Unstructured, because a batch is sent when it is ready, even if the client has paused. Each
     /// task awaits its predecessor, `finish` awaits the last, and `cancel` releases them.
-    private var inFlight: [Task<Void, any Error>] = []
+    private var inFlight: [(task: Task<Void, any Error>, ticket: HashTicket)] = []
 
     /// - Parameters:
     ///   - streams: By fragment number. Fragments without a stream are still hashed.
@@ -55,6 +56,22 @@ final class FragmentTap: ShardTap {
 
     func cancel() { output.cancel() }
 
+    /// Encodes a shard that is already sealed.
+    func encode(_ spool: SpooledShard, readingOn workers: WorkerPool) async throws {
+        let read = spool.makeReader()
+        var header: [UInt8] = []
+        for start in stride(from: 0, to: spool.byteCount, by: ShardFileReader.pieceByteCount) {
+            try Task.checkCancellation()
+            let range = (start..<spool.byteCount).prefix(ShardFileReader.pieceByteCount)
+            let piece = try await workers.run { try read(range) }
+            if start == 0 {
+                header = Array(piece.readableBytesView.prefix(FragmentLayout.headerByteCount))
+            }
+            try await append(piece)
+        }
+        try await finish(header: header)
+    }
+
     private func start(_ batch: RowBatch) async throws {
         var spareByteCount = 0
         while !inFlight.isEmpty {
@@ -64,19 +81,21 @@ final class FragmentTap: ShardTap {
             }
             try await awaitOldest()
         }
-        let blocks = hashers.start { batch.encode() }
-        inFlight.append(
-            Task { [output, budget, spareByteCount, previous = inFlight.last] in
-                defer { budget.release(spareByteCount) }
-                try await previous?.value
-                try await output.forward(blocks.value())
-            })
+        let (ticket, blocks) = (HashTicket(), Completion<[[FragmentBlock]]>())
+        hashers.submit { batch.encode(ticket: ticket) { blocks.resolve(.success($0)) } }
+        let task = Task { [output, budget, spareByteCount, previous = inFlight.last?.task] in
+            defer { budget.release(spareByteCount) }
+            try await previous?.value
+            try await output.forward(blocks.value())
+        }
+        inFlight.append((task, ticket))
     }
 
     private func awaitOldest() async throws {
         let oldest = inFlight.removeFirst()
+        oldest.ticket.hurry()
         try await withTaskCancellationHandler {
-            try await oldest.value
+            try await oldest.task.value
         } onCancel: { [output] in
             output.cancel()
         }

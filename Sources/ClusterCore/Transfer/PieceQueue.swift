@@ -11,6 +11,8 @@ final class PieceQueue: AsyncSequence, Sendable {
     struct Status: Sendable {
         var queuedByteCount = 0
         var takenByteCount = 0
+        /// In bytes, as of the last `waitForSpace`.
+        var capacity = 0
         /// The last piece was pushed.
         var isFinished = false
         var isClosed = false
@@ -29,11 +31,7 @@ final class PieceQueue: AsyncSequence, Sendable {
         mutating func next() async throws -> ByteBuffer? { try await queue.pop() }
     }
 
-    let capacity: Int
     private let state = Mutex(State())
-
-    /// - Parameter capacity: In bytes.
-    init(capacity: Int) { self.capacity = capacity }
 
     var status: Status { state.withLock { $0.status } }
 
@@ -53,8 +51,9 @@ final class PieceQueue: AsyncSequence, Sendable {
     }
 
     /// If the queue is over its capacity, waits until half of it is free or it is closed.
-    func waitForSpace() async throws(CancellationError) {
+    func waitForSpace(capacity: Int) async throws(CancellationError) {
         let signal = state.withLock { state -> Signal? in
+            state.status.capacity = capacity
             state.producer = state.status.queuedByteCount > capacity ? Signal() : nil
             return state.producer
         }
@@ -84,7 +83,9 @@ final class PieceQueue: AsyncSequence, Sendable {
             guard let piece = state.pieces.popFirst() else { return (nil, nil) }
             state.status.queuedByteCount -= piece.readableBytes
             state.status.takenByteCount += piece.readableBytes
-            guard state.status.queuedByteCount <= capacity / 2 else { return (piece, nil) }
+            guard state.status.queuedByteCount <= state.status.capacity / 2 else {
+                return (piece, nil)
+            }
             return (piece, state.producer.take())
         }
         producer?.resolve(.success(()))

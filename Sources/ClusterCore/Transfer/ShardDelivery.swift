@@ -16,6 +16,8 @@ package final class ShardDelivery: Sendable {
         let spool: SpooledShard
         let scheme: ErasureScheme?
         let fragments: [ShardDescription]
+        /// The streams have received the shard from the spool.
+        var isReplayed = false
     }
 
     private let upload: UploadID
@@ -23,8 +25,9 @@ package final class ShardDelivery: Sendable {
     private let isResumable: Bool
     private let environment: TransferEnvironment
     private let sender: ShardSender
-    // The writer's task sets these two, and the task that calls `run` reads them.
+    // The writer's task sets these, and the task that calls `run` reads them.
     private let streams = Mutex<[Target: ShardStream]>([:])
+    private let admission = Mutex<StreamAdmission?>(nil)
     private let encodedFragments = Mutex<[ShardDescription]>([])
 
     /// - Parameter isResumable: A later process must be able to find the local replica.
@@ -57,16 +60,11 @@ package final class ShardDelivery: Sendable {
         // The spool will not become a replica, so it need not be durable.
         if !isResumable, scheme != nil || !storesShards { writer.makeTransient() }
         guard let scheme else { return writer.attach(ReplicaTap(streams: Array(opened.values))) }
-        var numbered: [Int: ShardStream] = [:]
-        for (target, stream) in opened {
-            if let fragment = target.fragment { numbered[fragment] = stream }
-        }
-        let tap = try FragmentTap(
-            scheme, streams: numbered, hashers: environment.storage.hashers,
-            budget: environment.encodingBudget
-        ) { fragments in self.encodedFragments.withLock { $0 = fragments } }
-        writer.attach(tap)
+        writer.attach(try makeTap(scheme, for: opened))
     }
+
+    /// Declares that the shard has all its blocks, so that the next one can be admitted.
+    func endInput() { admission.withLock { $0 }?.closeShard() }
 
     /// Delivers and seals the shard.
     ///
@@ -82,7 +80,8 @@ package final class ShardDelivery: Sendable {
         defer { cancel() }
         var own = own
         do {
-            let source = try await open(staged)
+            var source = try await open(staged)
+            source.isReplayed = try await replayIfInterrupted(source)
             try await deliver(source, then: sequel, own: &own)
             if own == nil, case .file = source.spool { try await removeSpool() }
             return own
@@ -94,6 +93,7 @@ package final class ShardDelivery: Sendable {
 
     /// Ends the streams. Their receivers discard what they have.
     package func cancel() {
+        endInput()
         for stream in streams.withLock({ Array($0.values) }) { stream.cancel() }
     }
 
@@ -104,12 +104,47 @@ package final class ShardDelivery: Sendable {
         let targets = DeliveryMachine.streamTargets(
             of: reservation, coordinator: environment.id, in: state,
             unreachable: environment.router.unreachableHolders(in: state))
+        let shared = StreamAdmission(streamCount: targets.count, limits: environment.streamLimits)
+        admission.withLock { $0 = shared }
         return targets.reduce(into: [:]) { streams, target in
             streams[target] = sender.makeStream(
-                to: target, streamCount: targets.count,
+                to: target, admission: shared,
                 allocationVersion: reservation.allocationVersion,
                 minimumIndex: state.appliedIndex)
         }
+    }
+
+    private func makeTap(_ scheme: ErasureScheme, for opened: [Target: ShardStream]) throws
+        -> FragmentTap
+    {
+        var numbered: [Int: ShardStream] = [:]
+        for (target, stream) in opened {
+            if let fragment = target.fragment { numbered[fragment] = stream }
+        }
+        return try FragmentTap(
+            scheme, streams: numbered, hashers: environment.storage.hashers,
+            budget: environment.encodingBudget
+        ) { fragments in self.encodedFragments.withLock { $0 = fragments } }
+    }
+
+    /// Sends all fragments in one pass over the spool if none has a stream, because the shard was
+    /// not admitted or its client paused. Separately, each parity fragment would read all of it.
+    ///
+    /// The final frames carry the CIDs of the first encoding, so holders detect a corrupt spool.
+    private func replayIfInterrupted(_ source: Source) async throws -> Bool {
+        let earlier = streams.withLock { $0.values.map(\.self) }
+        guard let scheme = source.scheme, !earlier.contains(where: \.isOpen),
+            let cause = await earlier.first?.failure()
+        else { return false }
+        environment.log.info(
+            "shard stream interrupted; using the spool",
+            metadata: ["shard": "\(source.staged.cid)", "error": "\(cause)"])
+        let opened = try await environment.driver.read { [self] in makeStreams(in: $0) }
+        streams.withLock { $0 = opened }
+        endInput()
+        try await makeTap(scheme, for: opened)
+            .encode(source.spool, readingOn: environment.storage.workers)
+        return true
     }
 
     private func open(_ staged: StagedShard) async throws -> Source {
@@ -215,7 +250,8 @@ package final class ShardDelivery: Sendable {
             for send in sends {
                 group.addTask {
                     await sender.perform(
-                        send, stream: open[send.target], spool: source.spool, scheme: source.scheme)
+                        send, stream: open[send.target], spool: source.spool, scheme: source.scheme,
+                        isReplayed: source.isReplayed)
                 }
             }
             var events: [DeliveryMachine.Event] = []

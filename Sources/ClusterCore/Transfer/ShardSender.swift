@@ -34,19 +34,18 @@ struct ShardSender: Sendable {
     let environment: TransferEnvironment
 
     func makeStream(
-        to target: DeliveryMachine.Target, streamCount: Int, allocationVersion: Int,
+        to target: DeliveryMachine.Target, admission: StreamAdmission, allocationVersion: Int,
         minimumIndex: LogIndex
     ) -> ShardStream {
         let transfer = makeTransfer(.stream, allocationVersion, minimumIndex)
-        return ShardStream(
-            queueByteCount: environment.streamLimits.queueByteCount(streamCount: streamCount),
-            budget: environment.streamLimits.budget
-        ) { try await transmit(transfer, body: $0, to: target.peer) }
+        return ShardStream(admission: admission) {
+            try await transmit(transfer, body: $0, to: target.peer)
+        }
     }
 
     func perform(
         _ send: DeliveryMachine.Send, stream: ShardStream?, spool: SpooledShard,
-        scheme: ErasureScheme?
+        scheme: ErasureScheme?, isReplayed: Bool
     ) async -> DeliveryMachine.Event {
         let peer = send.target.peer
         var owner = peer
@@ -60,7 +59,7 @@ struct ShardSender: Sendable {
             }
             let receipt = try signed.verified(
                 shard: send.file.cid, upload: upload, number: number, from: peer, signedBy: owner)
-            TransferMetrics.countDelivery(wasStreamed: send.usesStream)
+            TransferMetrics.countDelivery(wasStreamed: send.usesStream && !isReplayed)
             return .stored(receipt)
         } catch {
             if !Task.isCancelled { report(error, of: send) }
@@ -102,7 +101,7 @@ struct ShardSender: Sendable {
                 transfer, body: ShardPieces(shard: file, workers: workers), isHashed: false,
                 to: send.target.peer)
         case .memory(let file):
-            let body = PieceQueue(capacity: file.byteCount)
+            let body = PieceQueue()
             body.push(ShardStream.pieces(of: file.payload), isLast: true)
             return try await transmit(transfer, body: body, to: send.target.peer)
         }

@@ -25,25 +25,24 @@ final class ShardStream: Sendable {
     static let pieceByteCount = SegmentPool.segmentByteCount / 4
     /// What a peer must receive per interval, however long its queue is.
     private static let sufficientByteCount = 1 << 20
-    private static let startByteCount = 256 << 10
+    static let startByteCount = 256 << 10
     /// Intervals without progress before an idle stream ends, well within the connection's timeouts.
     private static let idleIntervalLimit = 5
 
-    private let queue: PieceQueue
-    private let budget: Quota
+    private let queue = PieceQueue()
+    private let admission: StreamAdmission
     private let interval: Duration
     private let request: Request
     /// Unstructured, because it spans many calls of the writer. `finish` awaits it; `cancel` ends it.
     private let task = Mutex<Task<SignedReceipt, any Error>?>(nil)
 
-    /// - Parameter interval: The time in which the peer must receive half of `queueByteCount`, or
+    /// - Parameter interval: The time in which the peer must receive half of the queue, or
     ///   1 MiB if that is less.
     init(
-        queueByteCount: Int, budget: Quota, interval: Duration = .seconds(3),
+        admission: StreamAdmission, interval: Duration = .seconds(3),
         request: @escaping Request
     ) {
-        queue = PieceQueue(capacity: queueByteCount)
-        self.budget = budget
+        self.admission = admission
         self.interval = interval
         self.request = request
     }
@@ -52,13 +51,19 @@ final class ShardStream: Sendable {
 
     var isOpen: Bool { !queue.status.isClosed }
 
+    /// Why a stream has closed before its final frame; `nil` while it is open.
+    func failure() async -> (any Error)? {
+        guard !isOpen, case .failure(let error) = await start().result else { return nil }
+        return error
+    }
+
     /// Queues the buffers without copying them, and waits while the queue is full. Buffers that are
     /// written together cost one wake-up of the connection.
     func write(contentsOf buffers: [ByteBuffer]) async {
         queue.push(Self.pieces(of: buffers))
         // A small shard waits for its CID, which may show that the peer already has it.
         if queue.status.queuedByteCount >= Self.startByteCount { start() }
-        do { try await queue.waitForSpace() } catch { cancel() }
+        do { try await queue.waitForSpace(capacity: admission.queueByteCount) } catch { cancel() }
     }
 
     static func pieces(of buffers: [ByteBuffer]) -> [ByteBuffer] {
@@ -90,13 +95,13 @@ final class ShardStream: Sendable {
     private func start() -> Task<SignedReceipt, any Error> {
         task.withLock { task in
             if let task { return task }
-            let started = Task<SignedReceipt, any Error> { [queue, budget, interval, request] in
+            let started = Task<SignedReceipt, any Error> { [queue, admission, interval, request] in
                 defer { queue.close() }
                 let status = queue.status
                 if status.isClosed { throw CancellationError() }
                 if status.isFinished { return try await request(queue) }
-                guard budget.acquire(queue.capacity) else { throw Interruption.overBudget }
-                defer { budget.release(queue.capacity) }
+                guard admission.admit() else { throw Interruption.overBudget }
+                defer { admission.endStream() }
                 return try await ShardStream.supervise(request, body: queue, every: interval)
             }
             task = started
@@ -133,7 +138,7 @@ final class ShardStream: Sendable {
             let current = queue.status
             if current.isFinished { return }
             let sent = current.takenByteCount - previous.takenByteCount
-            let half = queue.capacity / 2
+            let half = current.capacity / 2
             if sent < min(half, sufficientByteCount), previous.queuedByteCount > half {
                 throw Interruption.slow
             }

@@ -34,18 +34,7 @@ struct SpooledFragment: AsyncSequence, Sendable {
     ) async throws -> [ShardDescription] {
         var fragments: [ShardDescription] = []
         let tap = try FragmentTap(scheme, streams: [:], hashers: workers) { fragments = $0 }
-        let reader = file.makeReader()
-        var header: [UInt8] = []
-        for start in stride(from: 0, to: file.byteCount, by: ShardFileReader.pieceByteCount) {
-            try Task.checkCancellation()
-            let range = (start..<file.byteCount).prefix(ShardFileReader.pieceByteCount)
-            let piece = try await workers.run { try reader.readBuffer(range) }
-            if start == 0 {
-                header = Array(piece.readableBytesView.prefix(FragmentLayout.headerByteCount))
-            }
-            try await tap.append(piece)
-        }
-        try await tap.finish(header: header)
+        try await tap.encode(.file(file), readingOn: workers)
         let inspection = try await workers.run { try ShardInspection(file, shard) }
         while try await workers.run({ try inspection.advance() }) > 0 {
             try Task.checkCancellation()

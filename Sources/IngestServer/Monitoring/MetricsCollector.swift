@@ -1,5 +1,6 @@
 import ClusterCore
 import Foundation
+import Hashing
 import IngestAPI
 import Multiformats
 import PeerRuntime
@@ -71,6 +72,9 @@ struct MetricsCollector: Sendable {
         metrics.set(.verifiedSince, seconds: Double(oldest ?? 0) / 1000)
         metrics.set(.certificateEnd, certificateExpiry() ?? 0)
         metrics.set(.build, 1, labels: [("version", Version.text)])
+        let hashing = HashService.totals
+        metrics.set(.hashedBytes, hashing.hashedByteCount)
+        metrics.set(.hashLaneBytes, hashing.laneByteCount)
         metrics.set(.memoryBudget, MemoryBudget.current.byteCount)
         metrics.set(.residentMemory, ProcessFigures.residentByteCount)
         metrics.set(.openFiles, ProcessFigures.openFileCount)

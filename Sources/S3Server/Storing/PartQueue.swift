@@ -15,18 +15,18 @@ package struct PartQueue {
         package let byteCount: Int
         package let turn = OneShot<Turn, any Error>()
         let change: @Sendable (TreeEntry) throws -> PathChange
-        private let content: Mutex<ByteBuffer>
+        private let content: Mutex<[ByteBuffer]>
 
         package init(
-            _ content: ByteBuffer, change: @escaping @Sendable (TreeEntry) throws -> PathChange
+            _ content: [ByteBuffer], change: @escaping @Sendable (TreeEntry) throws -> PathChange
         ) {
-            byteCount = content.readableBytes
+            byteCount = content.reduce(0) { $0 + $1.readableBytes }
             self.content = Mutex(content)
             self.change = change
         }
 
-        func takeContent() -> ByteBuffer {
-            content.withLock { exchange(&$0, with: ByteBuffer()) }
+        func takePiece() -> ByteBuffer? {
+            content.withLock { $0.isEmpty ? nil : $0.removeFirst() }
         }
     }
 

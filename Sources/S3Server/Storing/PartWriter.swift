@@ -70,10 +70,9 @@ final class PartWriter: Sendable {
     ) async throws -> (PartQueue.Part, BodySummary) {
         var part: PartQueue.Part?
         defer { queue.withLock { [part] in $0.arrive(part, byteCount: byteCount, in: draft) } }
-        var bytes = ByteBuffer()
-        bytes.reserveCapacity(byteCount)
-        let summary = try await content { bytes.writeImmutableBuffer($0) }
-        let complete = PartQueue.Part(bytes) { try change($0, summary) }
+        var body = PartBody()
+        let summary = try await content { body.append($0) }
+        let complete = PartQueue.Part(body.finish()) { try change($0, summary) }
         part = complete
         return (complete, summary)
     }
@@ -93,7 +92,7 @@ final class PartWriter: Sendable {
                 var (changes, room) = ([PathChange](), limit)
                 while let part = batch.dropFirst(importedCount).first {
                     let file = try await importer.runPipeline(into: layer) {
-                        try await $0(part.takeContent())
+                        while let piece = part.takePiece() { try await $0(piece) }
                     }.file
                     queue.withLock { $0.release(part.byteCount) }
                     importedCount += 1

@@ -1,4 +1,5 @@
 import DatasetIndex
+import Hashing
 import Importer
 import Multiformats
 import NIOCore
@@ -22,6 +23,7 @@ package final class BlockStream {
     private var window: ReadWindow
     /// When the current batch arrived, and how long the stream had waited for it.
     private var arrival: (time: ContinuousClock.Instant, waiting: Duration, byteCount: Int)?
+    private var stripe: (shard: CID, width: Int)?
     private var batchNumber = 0
     private var current: HeldBatch?
     /// The revocable memory of the previous batch, until the next one starts.
@@ -153,14 +155,11 @@ package final class BlockStream {
     }
 
     private func wait(for batch: ReadAhead.Batch) async throws -> [PlannedBlock] {
-        // With many downloads of one or two batches, the others will soon fill the lanes.
-        let isUrgent = readAhead.count >= 2 || dataset.reader.budget.downloadCount == 1
-        return try await dataset.reader.shards.verifier.hurrying(isUrgent ? batch.ticket : nil) {
-            try await withTaskCancellationHandler {
-                try await batch.task.value
-            } onCancel: {
-                batch.task.cancel()
-            }
+        batch.ticket?.hurry()
+        return try await withTaskCancellationHandler {
+            try await batch.task.value
+        } onCancel: {
+            batch.task.cancel()
         }
     }
 
@@ -181,7 +180,7 @@ package final class BlockStream {
             if unstartedByteCount > ReadWindow.usualBatchByteCount { readAhead.claimShare() }
             let allowance = min(window.byteCount, budget.shareByteCount)
             let size = ReadWindow.batchByteCount(
-                allowance: allowance, stripeWidth: dataset.hints.stripeWidth)
+                allowance: allowance, stripeWidth: try await nextStripeWidth())
             guard readAhead.count > 0 else {
                 guard try await startFirstBatch(reaching: size) else { return }
                 continue
@@ -219,6 +218,16 @@ package final class BlockStream {
         return false
     }
 
+    /// That of the shard in which the next batch begins. It does not matter for a short read.
+    private func nextStripeWidth() async throws -> Int {
+        guard readAhead.hasShare, let shard = planned.lazy.compactMap(\.location).first?.shard
+        else { return 1 }
+        if let stripe, stripe.shard == shard { return stripe.width }
+        let width = try await dataset.reader.shards.stripeWidth(of: shard)
+        stripe = (shard, width)
+        return width
+    }
+
     /// `Int.max` until the walk is complete.
     private var unstartedByteCount: Int {
         planner.end == nil ? .max : planned.reduce(0) { $0 + $1.byteCount }
@@ -233,18 +242,11 @@ package final class BlockStream {
 
     private func start(_ blockCount: Int, memory: ReadBudget.Reservation) {
         let blocks = Array(planned.prefix(blockCount))
-        // A batch waits for others to fill the SHA-256 lanes only if enough of them are in progress,
-        // assuming that each download holds as much as this one.
-        let held = readAhead.byteCount + memory.byteCount
-        let lanesByteCount = BatchSHA256.laneCount * (blocks.map(\.byteCount).max() ?? 0)
-        let mayWait =
-            held * memory.budget.downloadCount >= lanesByteCount * 3 / 2 && readAhead.hasShare
-        let verifier = dataset.reader.shards.verifier
-        let ticket = mayWait ? verifier.makeTicket() : nil
+        let ticket = readAhead.hasShare ? HashTicket(isBulk: true) : nil
         planned.removeFirst(blockCount)
         // Unstructured, because it outlives this call. `ReadAhead` cancels it.
         let task = Task { @Sendable [dataset] in
-            defer { ticket.map(verifier.withdraw) }
+            defer { ticket?.withdraw() }
             return try await BlockStream.fetch(blocks, from: dataset, ticket: ticket)
         }
         readAhead.append(
@@ -253,7 +255,7 @@ package final class BlockStream {
 
     /// Blocks that fail are left without bytes, and are retried when the stream reaches them.
     private static func fetch(
-        _ planned: [PlannedBlock], from dataset: DatasetReader, ticket: VerificationQueue.Ticket?
+        _ planned: [PlannedBlock], from dataset: DatasetReader, ticket: HashTicket?
     )
         async throws
         -> [PlannedBlock]

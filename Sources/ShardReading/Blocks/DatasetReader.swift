@@ -16,8 +16,6 @@ package final class DatasetReader: Sendable {
         var peer: PeerID?
         /// Pinned roots that may contain the DAG.
         var roots: [CID] = []
-        /// The number of holders that consecutive bytes are spread over.
-        var stripeWidth = 1
         /// The layers that `refreshIndex` last saw. Empty if the read began without an index.
         var layers: [UploadID] = []
         /// Links lead from a visible root to `start`, and therefore to every block of the read.
@@ -41,9 +39,7 @@ package final class DatasetReader: Sendable {
                 return Hints()
             }
             if let index = reader.indexes.stored(root: root, layout: pin.upload, in: state) {
-                let width = pin.options.policy.erasure?.dataCount ?? 1
-                return Hints(
-                    index: index, roots: [root], stripeWidth: width, layers: index.layerIDs)
+                return Hints(index: index, roots: [root], layers: index.layerIDs)
             }
             guard pin.layout.layers.isEmpty else { return Hints(roots: [root]) }
             let last = state.shard(ofUpload: pin.upload, number: max(0, pin.shardCount - 1))

@@ -1,3 +1,4 @@
+import Hashing
 import Synchronization
 
 /// The batches that a `BlockStream` has started and not yet reached, and its share of the budget.
@@ -9,7 +10,7 @@ final class ReadAhead: Sendable {
         /// As they were planned.
         let blocks: [PlannedBlock]
         let task: Task<[PlannedBlock], any Error>
-        let ticket: VerificationQueue.Ticket?
+        let ticket: HashTicket?
         let memory: ReadBudget.Reservation
     }
 

@@ -32,9 +32,10 @@ struct ReadWindow {
     ///
     /// - Parameter stripeWidth: The number of peers that a batch is split among.
     static func batchByteCount(allowance: Int, stripeWidth: Int) -> Int {
-        // Small requests cost more CPU per byte.
-        if stripeWidth > 2, allowance >= 6 * usualBatchByteCount { return 2 * usualBatchByteCount }
-        var byteCount = usualBatchByteCount
+        // Small requests cost more CPU per byte, so each holder is asked for up to 2 MiB. The
+        // largest batches are used only if one can be fetched while another is sent.
+        var byteCount = stripeWidth > 2 ? 2 * usualBatchByteCount : usualBatchByteCount
+        if stripeWidth > 4, allowance >= 4 * byteCount { byteCount *= 2 }
         while byteCount > max(allowance, smallestBatchByteCount) { byteCount /= 2 }
         return byteCount
     }

@@ -1,4 +1,5 @@
 import AsyncSupport
+import CoreMetrics
 import Logging
 import Multiformats
 import NIOCore
@@ -15,12 +16,15 @@ struct FileRangeReader: Sendable {
         case unreachable
     }
 
+    private static let requestedBytes = Counter(label: "ingestd_shard_read_bytes_total")
+
     let environment: ReadEnvironment
     let latencies: PeerLatencies
 
     func read(_ ranges: [FileRange], from members: [PeerID: PeerRecord]) async throws -> [Outcome] {
         let coalesced = CoalescedRanges(ranges)
         let runs = coalesced.runs
+        Self.requestedBytes.increment(by: runs.reduce(0) { $0 + $1.range.count })
         let outcomes = try await read(runs: runs, from: members)
         return zip(ranges, coalesced.runNumbers).map { part, run in
             guard case .read(var bytes, let cached) = outcomes[run] else { return outcomes[run] }
@@ -41,7 +45,10 @@ struct FileRangeReader: Sendable {
             guard members[peer]?.owner == environment.peer else {
                 return try await request(extents, from: members[peer])
             }
-            return try await latencies.measure(peer) { try await readLocally(extents, on: peer) }
+            let byteCount = extents.reduce(0) { $0 + $1.range.count }
+            return try await latencies.measure(peer, byteCount: byteCount) {
+                try await readLocally(extents, on: peer)
+            }
         }
         let requests = Self.requests(for: runs)
         // A single request has all runs in order, and needs no child task.
@@ -148,7 +155,7 @@ struct FileRangeReader: Sendable {
         guard let member, let network = environment.network else { return unreachable }
         do {
             let limit = extents.reduce(0) { $0 + 1 + $1.range.count }
-            var response = try await latencies.measure(member.peer) {
+            var response = try await latencies.measure(member.peer, byteCount: limit) {
                 try await network.read(
                     PeerReadRequest.ranges(extents, disk: member.diskID).encoded, limit: limit,
                     from: member)

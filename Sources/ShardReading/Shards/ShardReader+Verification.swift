@@ -1,3 +1,4 @@
+import Hashing
 import Importer
 import Multiformats
 import NIOCore
@@ -34,6 +35,16 @@ package struct LocatedBlock: Equatable, Sendable {
     }
 }
 
+/// A block whose bytes have not been verified yet.
+private struct FetchedBlock: VerifiableBlock, Sendable {
+    let cid: CID
+    let bytes: ByteBuffer
+
+    func withBytes<Value>(_ body: (UnsafeRawBufferPointer) -> Value) -> Value {
+        bytes.withUnsafeReadableBytes(body)
+    }
+}
+
 /// Reads that check their bytes and try other files after a mismatch.
 extension ShardReader {
     /// `number` identifies the range.
@@ -50,7 +61,7 @@ extension ShardReader {
     }
 
     /// - Parameter ticket: Allows hashing to be delayed, to share a pass with other reads.
-    func outcomes(of wanted: [LocatedBlock], ticket: VerificationQueue.Ticket? = nil) async throws
+    func outcomes(of wanted: [LocatedBlock], ticket: HashTicket? = nil) async throws
         -> [Verified]
     {
         if let large = wanted.first(where: {
@@ -176,12 +187,12 @@ extension ShardReader {
     }
 
     private func verify(
-        _ blocks: [(block: LocatedBlock, fetched: Fetched)], ticket: VerificationQueue.Ticket?
+        _ blocks: [(block: LocatedBlock, fetched: Fetched)], ticket: HashTicket?
     )
         async throws -> [ByteBuffer?]
     {
         var contents = try await decode(blocks)
-        var (unknown, batch) = ([Int](), [FetchedBlock]())
+        var (unknown, batch) = ([Int](), BlockBatch<FetchedBlock>())
         for (number, (block, fetched)) in blocks.enumerated() {
             guard let bytes = contents[number],
                 fetched.cached?.isVerified(block.cid, at: block.range) != true
@@ -189,9 +200,9 @@ extension ShardReader {
             unknown.append(number)
             batch.append(FetchedBlock(cid: block.cid, bytes: bytes))
         }
-        for (number, isIntact) in zip(
-            unknown, try await verifier.verdicts(of: batch, ticket: ticket))
-        {
+        let verdicts = try await batch.verdicts(
+            ticket: ticket, otherwiseOn: environment.storage.hashers)
+        for (number, isIntact) in zip(unknown, verdicts) {
             let (block, fetched) = blocks[number]
             if !isIntact { contents[number] = nil }
             fetched.cached?.record(block.cid, at: block.range, isIntact: isIntact)
@@ -209,7 +220,7 @@ extension ShardReader {
         let byteCount = blocks.reduce(0) {
             $0 + ($1.block.envelopeByteCount == nil ? 0 : $1.block.byteCount)
         }
-        return try await byteCount <= VerificationQueue.inlineByteCount
+        return try await byteCount <= HashService.inlineByteCount
             ? job() : environment.storage.hashers.run(job)
     }
 }

@@ -1,3 +1,4 @@
+import CoreMetrics
 import Multiformats
 import NIOCore
 import Pinset
@@ -47,13 +48,11 @@ package struct ShardReader: Sendable {
     var windows: FileWindows?
     var assumedOffline: Set<PeerID> = []
     let findings = SharedCache<ShardFindings.Key, ShardFindings>(capacity: findingsByteCount)
-    let verifier: VerificationQueue
     private let latencies = PeerLatencies()
     private let assembler = RangeAssembler()
 
     init(_ environment: ReadEnvironment) {
         self.environment = environment
-        verifier = VerificationQueue(hashers: environment.storage.hashers)
     }
 
     var files: FileRangeReader { FileRangeReader(environment: environment, latencies: latencies) }
@@ -75,6 +74,13 @@ package struct ShardReader: Sendable {
                 }
             }
             return placement
+        }
+    }
+
+    /// The number of holders that consecutive bytes of a shard are spread over.
+    func stripeWidth(of shard: CID) async throws -> Int {
+        try await environment.driver.read(.applied) {
+            $0.shard(shard)?.codings.first?.scheme.dataCount ?? 1
         }
     }
 
@@ -104,6 +110,7 @@ package struct ShardReader: Sendable {
             group.addTask { try await fetchOnce(ranges, at: placement) }
             group.addTask {
                 let other = try await waitForBetterRoutes(than: placement)
+                Counter(label: "ingestd_hedged_reads_total").increment()
                 return try await fetchHedged(ranges, at: other, hedgesLeft: hedgesLeft - 1)
             }
             defer { group.cancelAll() }
@@ -127,7 +134,7 @@ package struct ShardReader: Sendable {
             environment.network?.isSilent($0.peer) == true
                 || environment.network?.isSilent($0.owner) == true
         }
-        placement.conditions.slow = latencies.slowPeers.union(timedOut.map(\.peer))
+        placement.conditions.slow = latencies.slowPeers().union(timedOut.map(\.peer))
         return placement
     }
 

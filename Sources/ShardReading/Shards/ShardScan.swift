@@ -55,6 +55,8 @@ private final class ShardScan {
     struct Mismatch: Error {}
 
     private static let windowByteCount = 1 << 20
+    /// Covers the node between two large files, and the head after it.
+    private static let shortWindowByteCount = max(4 << 10, ScannedBlock.headByteCount)
     private static let largeSectionByteCount = 128 << 10
     private static let predictedHeadCount = 32
 
@@ -66,6 +68,8 @@ private final class ShardScan {
     private var offset = FragmentLayout.headerByteCount
     private var lastSectionByteCount = 0
     private var isPredictable = true
+    /// The length of the small sections since the last large one.
+    private var smallRunByteCount = 0
     private var blockCount = 0
     private var group: [ScannedBlock] = []
     private(set) var usedFiles: Set<StoredFile> = []
@@ -113,16 +117,20 @@ private final class ShardScan {
         lastSectionByteCount = block.location.range.upperBound - offset
         isPredictable = block.envelope == nil
         offset += lastSectionByteCount
+        let isLarge = lastSectionByteCount >= Self.largeSectionByteCount
+        smallRunByteCount = isLarge ? 0 : smallRunByteCount + lastSectionByteCount
         return block
     }
 
     /// A large block is usually followed by more of the same size, whose heads can be predicted.
     private func loadWindows() async throws {
         let isLarge = lastSectionByteCount >= Self.largeSectionByteCount
-        let beginsLarge =
-            blockCount == 0
-            && shard.storedByteCount >= shard.blockCount * Self.largeSectionByteCount
-        let length = isLarge || beginsLarge ? ScannedBlock.headByteCount : Self.windowByteCount
+        let isMostlyLarge = shard.storedByteCount >= shard.blockCount * Self.largeSectionByteCount
+        // Among large blocks, the window grows only with a run of small ones.
+        let length =
+            isLarge || isMostlyLarge
+            ? min(Self.shortWindowByteCount + 4 * smallRunByteCount, Self.windowByteCount)
+            : Self.windowByteCount
         let starts = (0..<(isLarge && isPredictable ? Self.predictedHeadCount : 1))
             .map { offset + $0 * lastSectionByteCount }.filter { $0 < shard.fileByteCount }
         let ranges = starts.map {

@@ -1,98 +1,79 @@
+import AsyncSupport
+import Hashing
 import Multiformats
 import PosixIO
 
-/// Verifies received blocks in their segments, on workers, while the next segments fill. One task
-/// uses it.
+/// Verifies received blocks in their segments, on other threads, while the next segments fill. One
+/// task uses it.
 ///
 /// Each full segment that waits for its verification counts as a spare of the pool. Without a
 /// spare, the caller waits instead.
 final class SegmentVerifier {
     private typealias Batch = BlockBatch<BorrowedSection>
 
-    /// Enough for sixteen blocks of 1 MiB.
-    private static let batchSegmentLimit = 8
-    private static let inlineByteLimit = 64 << 10
+    /// Enough for sixteen blocks of 1 MiB, and for those that arrive while these are hashed.
+    private static let inFlightLimit = 12
 
-    private let spares: Quota
+    private let pool: SegmentPool
     private let hashers: WorkerPool
-    private let laneCount: Int
-    /// Four workers hash faster than one connection delivers.
-    private let inFlightLimit = min(4, MemoryBudget.current.processorCount)
-    private var batch: Batch
+    private var batch = Batch()
     /// The memory of `batch`.
-    private var segments: [AlignedBuffer] = []
-    /// The spares acquired for `segments`.
-    private var spareCount = 0
+    private var segment: AlignedBuffer?
     /// In the order of the file, so that the first corrupt block is the one reported.
-    private var inFlight: [Completion<Void>] = []
+    private var inFlight: [(ticket: HashTicket, result: Completion<Void>)] = []
 
-    init(pool: SegmentPool, hashers: WorkerPool, laneCount: Int) {
-        spares = pool.spares
+    init(pool: SegmentPool, hashers: WorkerPool) {
+        self.pool = pool
         self.hashers = hashers
-        self.laneCount = laneCount
-        batch = Batch(laneCount: laneCount)
     }
-
-    deinit { spares.release(spareCount) }
 
     /// Adds a section, whose block the caller must fill before the next call.
     func append(_ section: BorrowedSection, in segment: AlignedBuffer) {
+        precondition(batch.isEmpty || self.segment === segment, "a batch is in one segment")
         batch.append(section)
-        if segments.last !== segment { segments.append(segment) }
+        self.segment = segment
     }
 
     /// Starts the batch if it is complete. Call it before each `append`.
     ///
     /// - Throws: The error of an earlier batch.
     func prepareForSection(inNewSegment: Bool) async throws {
-        if inNewSegment, !batch.isEmpty {
-            guard try await acquireSpare() else { return try await finish() }
-            if !shouldExtendBatch { try await startBatch() }
+        guard inNewSegment || batch.blocks.count >= Batch.maximumBlockCount, !batch.isEmpty
+        else { return }
+        let spare = pool.acquireSpare()
+        startBatch(holding: spare)
+        let limit = spare == nil ? 0 : Self.inFlightLimit
+        while inFlight.count > limit || inFlight.first?.result.isDone == true {
+            try await awaitOldest()
         }
-        if batch.blocks.count >= Batch.maximumBlockCount { try await startBatch() }
     }
 
     /// Returns when every section so far has matched its CID.
     func finish() async throws {
-        // The hand-off to a worker costs more than hashing this much.
-        if inFlight.isEmpty, spareCount == 0,
-            batch.blocks.reduce(0, { $0 + $1.block.count }) <= Self.inlineByteLimit
-        {
-            defer { (batch, segments) = (Batch(laneCount: laneCount), []) }
-            return try batch.verify()
-        }
-        if !batch.isEmpty { try await startBatch() }
-        while !inFlight.isEmpty { try await inFlight.removeFirst().value() }
+        if !batch.isEmpty { startBatch(holding: nil) }
+        while !inFlight.isEmpty { try await awaitOldest() }
     }
 
-    /// Whether lanes are idle, and more segments like those so far would fill them within the limit.
-    private var shouldExtendBatch: Bool {
-        let blockCount = batch.blocks.count
-        return blockCount < laneCount
-            && segments.count * laneCount <= Self.batchSegmentLimit * blockCount
+    /// Returns when no other thread uses the segments.
+    func abandon() async {
+        // The transfer has already failed.
+        while !inFlight.isEmpty { try? await awaitOldest() }
     }
 
-    /// Waits for the spares of earlier batches, which is cheaper than hashing with idle lanes.
-    private func acquireSpare() async throws -> Bool {
-        while !spares.acquire() {
-            guard !inFlight.isEmpty else { return false }
-            try await inFlight.removeFirst().value()
-        }
-        spareCount += 1
-        return true
+    private func awaitOldest() async throws {
+        let (ticket, result) = inFlight.removeFirst()
+        try await ticket.wait(for: result)
     }
 
-    private func startBatch() async throws {
-        while let oldest = inFlight.first, oldest.isDone || inFlight.count >= inFlightLimit {
-            try await inFlight.removeFirst().value()
+    private func startBatch(holding spare: SegmentPool.Spare?) {
+        let (full, memory) = (exchange(&batch, with: Batch()), segment.take())
+        let ticket = HashTicket()
+        let result: Completion<Void> = ticket.verify(full, otherwiseOn: hashers) { verdicts in
+            withExtendedLifetime(memory) { spare?.release() }
+            guard let index = verdicts.firstIndex(of: false) else { return }
+            let corrupt = full.blocks[index]
+            throw ShardContentError.wrongHash(corrupt.cid, offset: corrupt.offset)
         }
-        inFlight.append(
-            hashers.start { [batch, segments, spares, spareCount] in
-                defer { spares.release(spareCount) }
-                try withExtendedLifetime(segments) { try batch.verify() }
-            })
-        batch = Batch(laneCount: laneCount)
-        segments = []
-        spareCount = 0
+        inFlight.append((ticket, result))
     }
 }

@@ -47,8 +47,6 @@ final class SegmentWriter {
     private var inFlight: [Completion<Void>] = []
     /// The latest `flush`. It outlives that call, so it is unstructured; `finish` or `abandon` awaits it.
     private var flushing: Task<Void, any Error>?
-    /// Acquired from the pool; one for each write that may overlap with filling `current`.
-    private var spareCount = 0
     /// The file's first bytes, kept so that they can be written again with what is known only at the end.
     private var head: AlignedBuffer?
     /// Sees each segment while a worker writes it.
@@ -71,10 +69,7 @@ final class SegmentWriter {
         current = pool.makeSegment()
     }
 
-    deinit {
-        pool.spares.release(spareCount)
-        pool.buffered.release(buffered.count)
-    }
+    deinit { pool.buffered.release(buffered.count) }
 
     private var openFile: FileDescriptor {
         guard let file else { preconditionFailure("what was skipped is not gone on with yet") }
@@ -132,13 +127,12 @@ final class SegmentWriter {
     func flush() async throws -> ShardFlush {
         let rest = try await startNewSegment()
         try await flushing?.value
-        let (writes, spares) = (exchange(&inFlight, with: []), exchange(&spareCount, with: 0))
-        let synced = Task { [file = openFile, pool, workers] in
+        let writes = exchange(&inFlight, with: [])
+        let synced = Task { [file = openFile, workers] in
             var failure: (any Error)?
             for write in writes {
                 do { try await write.value() } catch { failure = failure ?? error }
             }
-            pool.spares.release(spares)
             if let failure { throw failure }
             try await workers.run { try file.synchronizeData() }
         }
@@ -243,30 +237,27 @@ final class SegmentWriter {
     }
 
     private func turnSegment() async throws {
-        try await writeCurrent()
+        let spare = pool.acquireSpare()
+        try await writeCurrent(holding: spare)
         while inFlight.first?.isDone == true { try await inFlight.removeFirst().value() }
-        if inFlight.count > spareCount {
-            if spareCount < Self.inFlightLimit, pool.spares.acquire() {
-                spareCount += 1
-            } else {
-                let start = ContinuousClock.now
-                try await inFlight.removeFirst().value()
-                stalls?.record(start ..< .now)
-                if stalls?.isBottleneck == true { openFile.setDirect(false) }
-            }
+        while inFlight.count > (spare == nil ? 0 : Self.inFlightLimit) {
+            let start = ContinuousClock.now
+            try await inFlight.removeFirst().value()
+            stalls?.record(start ..< .now)
+            if stalls?.isBottleneck == true { openFile.setDirect(false) }
         }
         current = pool.makeSegment()
     }
 
     /// Hands the whole units of the open segment to a worker. `current` must be replaced before more is appended.
-    private func writeCurrent() async throws {
+    private func writeCurrent(holding spare: SegmentPool.Spare? = nil) async throws {
         guard filledByteCount > 0 else { return }
         let part = Part(segment: current, offset: writtenByteCount, byteCount: filledByteCount)
         if mayBufferSegment, pool.buffered.acquire() {
             buffered.append(part)
         } else {
             try await createFileIfNeeded()
-            startWriting(part)
+            startWriting(part, holding: spare)
         }
         writtenByteCount += exchange(&filledByteCount, with: 0)
         try await tap?.append(Self.contents(of: part.segment, byteCount: part.byteCount))
@@ -287,7 +278,7 @@ final class SegmentWriter {
         pool.buffered.release(exchange(&buffered, with: []).count)
     }
 
-    private func startWriting(_ part: Part) {
+    private func startWriting(_ part: Part, holding spare: SegmentPool.Spare? = nil) {
         if part.offset == 0 && part.byteCount >= Self.alignment {
             let copy = AlignedBuffer(byteCount: Self.alignment)
             copy.base.copyMemory(from: part.segment.base, byteCount: Self.alignment)
@@ -296,6 +287,7 @@ final class SegmentWriter {
         let wholeByteCount = part.byteCount / Self.alignment * Self.alignment
         let preallocation = nextPreallocation(upTo: part.offset + part.byteCount)
         let completion = workers.start { [file = openFile] in
+            defer { spare?.release() }
             if let preallocation { try file.preallocate(preallocation) }
             let bytes = UnsafeRawBufferPointer(start: part.segment.base, count: wholeByteCount)
             try file.writeAll(bytes, at: part.offset)
@@ -328,7 +320,6 @@ final class SegmentWriter {
         // Linux reports a write-back error to one fsync only, so a failed flush must fail the file.
         try await flushing?.value
         while !inFlight.isEmpty { try await inFlight.removeFirst().value() }
-        pool.spares.release(exchange(&spareCount, with: 0))
     }
 }
 

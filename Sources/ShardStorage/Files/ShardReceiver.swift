@@ -37,13 +37,13 @@ package final class ShardReceiver {
     ///   - reservation: Consulted when the file outgrows `writer.reservedByteCount`.
     package init(
         _ framing: ShardFraming, writer: ShardWriter, hashers: WorkerPool?,
-        laneCount: Int = BatchSHA256.laneCount, reservation: ReservationLookup? = nil
+        reservation: ReservationLookup? = nil
     ) {
         self.framing = framing
         self.writer = writer
         self.reservation = reservation
         verifier = hashers.map {
-            SegmentVerifier(pool: writer.pool, hashers: $0, laneCount: laneCount)
+            SegmentVerifier(pool: writer.pool, hashers: $0)
         }
         switch framing {
         case .archive(let shard, let blockCount):
@@ -103,8 +103,11 @@ package final class ShardReceiver {
         return try await writer.seal(root: shard, appending: listNodes)
     }
 
-    /// Waits for writes in progress.
-    package func abandon() async { await writer.abandon() }
+    /// Waits for the writes and the hashing in progress.
+    package func abandon() async {
+        await verifier?.abandon()
+        await writer.abandon()
+    }
 
     // MARK: Parsing
 

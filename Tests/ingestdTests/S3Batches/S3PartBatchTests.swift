@@ -18,7 +18,8 @@ struct S3PartBatchTests {
     }
 
     private func part(_ byteCount: Int) -> PartQueue.Part {
-        PartQueue.Part(ByteBuffer(repeating: 0, count: byteCount)) { _ in throw CancellationError()
+        PartQueue.Part([ByteBuffer(repeating: 0, count: byteCount)]) { _ in
+            throw CancellationError()
         }
     }
 
