@@ -67,10 +67,11 @@ extension CommitMachine {
         return [.startWriter(number: shards.count, .create)]
     }
 
-    mutating func grow(to needed: Int) -> [Action] {
+    mutating func grow(to needed: Int, in state: PinsetState) -> [Action] {
         guard let shard = openShard else { preconditionFailure("no shard is open") }
         let isExtended = needed > shard.reservedByteCount
-        let target = isExtended ? extendedReservation(atLeast: needed) : shard.reservedByteCount
+        let target =
+            isExtended ? extendedReservation(atLeast: needed, in: state) : shard.reservedByteCount
         var actions: [Action] = []
         // The spool comes first, because a reservation in the state cannot be lowered again.
         if shard.needsSpool {
@@ -153,6 +154,16 @@ extension CommitMachine {
         (plan.options.base != nil || plan.leader != nil) && plan.options.expectedByteCount == nil
     }
 
+    /// A stream's reservation starts with one request of the client, and then doubles.
+    private static let streamSteps = (16 << 20)...(64 << 20)
+
+    /// Each step is a log command, so steps are small only if those of all streams could fill the
+    /// store.
+    private func isStreamWithAmpleSpace(in state: PinsetState) -> Bool {
+        plan.leader != nil
+            && state.hasSpace(for: 32 * Self.streamSteps.upperBound, plan.options.policy, 0)
+    }
+
     private var fullShardByteCount: Int? {
         plan.options.shardLimitByteCount.map { min($0, 1 << 40) + Self.framingByteCount }
     }
@@ -167,7 +178,10 @@ extension CommitMachine {
         if expected < .max {
             bounds.append(max(0, min(expected, 1 << 60) - storedByteCount) + Self.marginByteCount)
         }
-        if reservesGradually, shards.isEmpty { bounds.append(Self.framingByteCount) }
+        if reservesGradually, shards.isEmpty {
+            let step = isStreamWithAmpleSpace(in: state) ? Self.streamSteps.lowerBound : 0
+            bounds.append(step + Self.framingByteCount)
+        }
         if shards.isEmpty, fitsOnlyAsReplicas(in: state) {
             bounds.append(ErasureScheme.smallestShardByteCount - 1)
         }
@@ -193,7 +207,11 @@ extension CommitMachine {
         return shortfall.counts.down > 0
     }
 
-    private func extendedReservation(atLeast needed: Int) -> Int {
+    private func extendedReservation(atLeast needed: Int, in state: PinsetState) -> Int {
+        if let full = fullShardByteCount, needed < full, isStreamWithAmpleSpace(in: state) {
+            let step = min(needed, Self.streamSteps.upperBound, allowance.reservationStepByteCount)
+            return min(needed + step, full)
+        }
         let usual =
             fullShardByteCount == nil
             ? ReservationSteps.byteCount(atLeast: needed) : needed + Self.extensionByteCount

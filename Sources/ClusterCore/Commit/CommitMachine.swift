@@ -95,7 +95,7 @@ package struct CommitMachine: Sendable {
                 + [.perform(.reallocateShard(plan.upload, number: number, excluding: []))]
         case .grow(let fileByteCount):
             try checkQuota(adding: Charge(overheadByteCount: fileByteCount), in: state)
-            return grow(to: fileByteCount)
+            return grow(to: fileByteCount, in: state)
         case .closeShard(let cid): return try closeShard(cid, in: state)
         case .closeLastShard(let cid, let completion):
             let sequel = sequel(with: completion, in: state)
