@@ -78,11 +78,6 @@ package final class MappingPool: Sendable {
         return payload + marginByteCount
     }
 
-    /// Returns all idle memory to the system.
-    package func trim() {
-        _ = idle.withLock { exchange(&$0, with: Idle()) }
-    }
-
     /// Returns the memory that has been idle since the previous call to the system.
     package func trimUnused() {
         _ = idle.withLock { idle in
@@ -94,12 +89,18 @@ package final class MappingPool: Sendable {
 
     func take(atLeast byteCount: Int) -> Mapping {
         let capacity = Self.capacity(for: byteCount)
+        let slack = idleByteLimit.load(ordering: .relaxed) / 4
+        var evicted: [Mapping] = []
         let reused = idle.withLock { idle -> Mapping? in
-            guard let index = idle.mappings.lastIndex(where: { $0.byteCount == capacity }) else {
-                return nil
+            if let index = idle.mappings.lastIndex(where: { $0.byteCount == capacity }) {
+                return idle.remove(at: index)
             }
-            return idle.remove(at: index)
+            // New memory replaces idle memory of other sizes, so that this hardly adds to the peak.
+            let target = max(slack, idle.byteCount - capacity)
+            while idle.byteCount > target { evicted.append(idle.remove(at: 0)) }
+            return nil
         }
+        evicted.removeAll()
         return reused ?? Mapping(byteCount: capacity)
     }
 

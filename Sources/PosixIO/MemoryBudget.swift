@@ -54,5 +54,5 @@ package struct MemoryBudget: Sendable, Equatable {
     }
 
     /// Pooled buffers that are kept for reuse.
-    package var idleBufferByteCount: Int { scaled(48 << 20) }
+    package var idleBufferByteCount: Int { scaled(96 << 20) }
 }

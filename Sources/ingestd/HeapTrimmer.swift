@@ -32,6 +32,8 @@ struct HeapTrimmer {
         while true {
             try await Task.sleep(for: interval)
             let resident = ProcessFigures.residentByteCount
+            // Transfers would immediately fault in the buffers that they have just used.
+            if resident > pressureByteCount { MappingPool.shared.trimUnused() }
             let isGrowing = resident > previous + (1 << 20)
             interval = isGrowing ? Self.shortInterval : min(interval * 2, Self.longInterval)
             trimmed = min(trimmed, resident)
@@ -54,7 +56,6 @@ struct HeapTrimmer {
     /// - Returns: The resident size afterwards.
     private func relievePressure() -> Int {
         ProcessFigures.trim()
-        if ProcessFigures.residentByteCount > pressureByteCount { MappingPool.shared.trim() }
         return ProcessFigures.residentByteCount
     }
 

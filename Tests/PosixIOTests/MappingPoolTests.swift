@@ -31,12 +31,11 @@ struct MappingPoolTests {
         withExtendedLifetime(large) { #expect(pool.idleByteCount == Self.capacity) }
     }
 
-    @Test func trimmingReleasesAllIdleMemory() {
-        let pool = MappingPool(idleByteLimit: 1 << 20)
-        _ = take(from: pool, marking: 1)
-        pool.trim()
-        #expect(pool.idleByteCount == 0)
-        #expect(marks(of: 1, from: pool) == [0])
+    @Test func newMemoryReplacesIdleMemoryOfAnotherSizeInAFullPool() {
+        let pool = MappingPool(idleByteLimit: 4 * Self.capacity)
+        _ = marks(of: 4, from: pool)
+        let large = AlignedBuffer.pooled(byteCount: Self.capacity + 1, from: pool)
+        withExtendedLifetime(large) { #expect(pool.idleByteCount == 2 * Self.capacity) }
     }
 
     @Test(arguments: [1, 80 << 10, (80 << 10) + 1, (2 << 20) + 8192, 5 << 20])
