@@ -222,6 +222,8 @@ package struct EtcdSettings: Sendable {
             // Each commit of the backend takes two syncs. The write-ahead log makes commands durable.
             // The limit bounds the uncommitted changes, which every read copies.
             "--backend-batch-interval", "10s", "--backend-batch-limit", "256",
+            // Heartbeats are most of an idle cluster's work. The election timeout remains 1 s.
+            "--heartbeat-interval", "200",
             "--logger", "zap", "--log-level", "warn", "--log-outputs", "stderr",
         ]
         for prefix in ["--", "--peer-"] {

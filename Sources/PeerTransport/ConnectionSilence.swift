@@ -26,21 +26,22 @@ package enum ConnectionSilence {
     }
 
     private static func watch(_ channel: any Channel, _ socket: any SocketOptionProvider) {
-        let looks = channel.eventLoop.scheduleRepeatedTask(
-            initialDelay: .seconds(1), delay: .seconds(1)
-        ) { _ in
+        // All connections use the same instants, so that their event loop wakes only once.
+        let second: UInt64 = 1_000_000_000
+        let next = (NIODeadline.now().uptimeNanoseconds / second + 1) * second
+        channel.eventLoop.scheduleTask(deadline: .uptimeNanoseconds(next)) {
+            // This fails once the connection is closed.
             socket.getTCPInfo().whenSuccess { info in
                 let silence = min(info.tcpi_last_ack_recv, info.tcpi_last_data_recv)
                 guard
                     info.tcpi_unacked > 0 && silence > patience
                         || info.tcpi_probes >= questionLimit
-                else { return }
+                else { return watch(channel, socket) }
                 channel.pipeline.fireErrorCaught(
                     IOError(
                         errnoCode: ETIMEDOUT, reason: "the remote host stopped acknowledging data"))
                 channel.close(promise: nil)
             }
         }
-        channel.closeFuture.whenComplete { _ in looks.cancel() }
     }
 }
