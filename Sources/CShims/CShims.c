@@ -32,13 +32,16 @@ int cshims_o_tmpfile(void) { return O_TMPFILE; }
 const void *cshims_memmem(
     const void *haystack, size_t haystack_count, const void *needle, size_t needle_count)
 {
-    // memchr is vectorized and memmem is not. It pays while the needle's first byte is rare.
-    const char *start = haystack, *next = start, *end = start + haystack_count;
-    for (size_t misses = 0; needle_count > 1 && misses <= 16 + (size_t)(next - start) / 32; misses++) {
-        next = memchr(next, *(const char *)needle, (size_t)(end - next));
-        if (next == NULL || (size_t)(end - next) < needle_count) return NULL;
-        if (next[1] == ((const char *)needle)[1] && memcmp(next, needle, needle_count) == 0) return next;
-        next++;
+    // memmem is not vectorized. Comparing the needle's first and last byte is, and pays while that pair is rare.
+    enum { STEP = 256 };
+    const unsigned char *next = haystack, *end = next + haystack_count, *wanted = needle;
+    if (needle_count < 2) return memmem(haystack, haystack_count, needle, needle_count);
+    const size_t last = needle_count - 1;
+    for (; (size_t)(end - next) >= STEP + last; next += STEP) {
+        unsigned char has_pair = 0;
+        for (size_t i = 0; i < STEP; i++) has_pair |= (next[i] == wanted[0]) & (next[i + last] == wanted[last]);
+        const void *found = has_pair ? memmem(next, STEP + last, needle, needle_count) : NULL;
+        if (found != NULL) return found;
     }
     return memmem(next, (size_t)(end - next), needle, needle_count);
 }
