@@ -36,6 +36,8 @@ BUDGETS = {
     'get': (1.05, 1.02, 0.45),
     'parts and their read': (4.6, 1.05, 0.4),
 }
+# Indexes and other small shards have five replicas each, which are sent once they are complete.
+SMALL_FILES = {'upload': 10, 'read': 0, 'add': 10, 'get': 0, 'parts and their read': 20}
 BATCH_BYTES = 16 * MIB
 
 
@@ -83,7 +85,7 @@ def large_transfers_fill_the_lanes_and_read_each_byte_once(bench):
         # On a busy machine a holder can really be overdue. A unit test covers when a read is hedged.
         most_read += 2 * found['hedges'] * BATCH_BYTES / byte_count
         expect(1 <= hashed <= most_hashed and read <= most_read and filled >= least_filled, 'over budget: %s', notes)
-        expect(not found['spooled'], '%s sent %d files from the spool', name, found['spooled'])
+        expect(found['spooled'] <= SMALL_FILES[name], '%s sent %d files from the spool', name, found['spooled'])
 
     with reference_installation(bench) as (cluster, s3):
         content = os.urandom(96 * MIB)
