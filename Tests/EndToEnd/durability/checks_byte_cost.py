@@ -19,11 +19,13 @@ from trees import synchronize
 from uploads.checks_streaming import PausedUpload, streaming_cluster
 from wire import Exchange
 
-SETTINGS = {'INGESTD_DATA_MEMORY': '256MiB', 'INGESTD_CLUSTER_SHARD_SIZE': '64MiB'}
+# A fixed capacity keeps the free space of the machine out of the log.
+SETTINGS = {'INGESTD_DATA_MEMORY': '256MiB', 'INGESTD_STORAGE_CAPACITY': '2GiB', 'INGESTD_CLUSTER_SHARD_SIZE': '64MiB'}
 COUNTERS = {
     'hashed': 'ingestd_hashed_bytes_total',
     'lanes': 'ingestd_hash_lane_bytes_total',
     'read': 'ingestd_shard_read_bytes_total',
+    'applied': 'ingestd_log_applied_index',
     'hedges': 'ingestd_hedged_reads_total',
     'spooled': 'ingestd_shard_deliveries_total{source="spool"}',
 }
@@ -38,6 +40,8 @@ BUDGETS = {
 }
 # Indexes and other small shards have five replicas each, which are sent once they are complete.
 SMALL_FILES = {'upload': 10, 'read': 0, 'add': 10, 'get': 0, 'parts and their read': 20}
+# The add has eight streams, and each opens, reserves and seals.
+MOST_COMMANDS = 60
 BATCH_BYTES = 16 * MIB
 
 
@@ -79,12 +83,14 @@ def large_transfers_fill_the_lanes_and_read_each_byte_once(bench):
         before = counts(cluster)
         yield
         found = counts(cluster) - before
-        hashed, read, filled = found['hashed'] / byte_count, found['read'] / byte_count, found['hashed'] / found['lanes']
-        notes.append(f'{name}: hashed {hashed:.2f}, read {read:.2f}, lanes {filled:.2f}, {found["hedges"]:.0f} hedges')
+        hashed, read = found['hashed'] / byte_count, found['read'] / byte_count
+        filled, commands = found['hashed'] / found['lanes'], found['applied'] / len(cluster.peers)
+        notes.append(f'{name}: hashed {hashed:.2f}, read {read:.2f}, lanes {filled:.2f}, {commands:.0f} commands')
         most_hashed, most_read, least_filled = BUDGETS[name]
         # On a busy machine a holder can really be overdue. A unit test covers when a read is hedged.
         most_read += 2 * found['hedges'] * BATCH_BYTES / byte_count
         expect(1 <= hashed <= most_hashed and read <= most_read and filled >= least_filled, 'over budget: %s', notes)
+        expect(commands <= MOST_COMMANDS, 'too many log commands: %s', notes)
         expect(found['spooled'] <= SMALL_FILES[name], '%s sent %d files from the spool', name, found['spooled'])
 
     with reference_installation(bench) as (cluster, s3):
