@@ -5,10 +5,13 @@ import PosixIO
 package final class SlabShare {
     /// Two slabs for chunks of the largest size.
     private static let ownedUnitCount = 4
+    /// These first units do not wait for full lanes, so that a short import is written while it arrives.
+    private static let earlyUnitCount = 8
 
     private let spares: Quota
     private let workerCount: Int
     private var heldUnitCount = 0
+    private var releasedUnitCount = 0
 
     package init(of pool: SlabPool, workers: WorkerPool) {
         spares = pool.spares
@@ -29,11 +32,14 @@ package final class SlabShare {
         spares.release(
             Self.spareCount(in: heldUnitCount) - Self.spareCount(in: heldUnitCount - count))
         heldUnitCount -= count
+        releasedUnitCount += count
     }
 
     /// Whether these batches occupy every worker, so that another one would only wait.
     package func saturatesWorkers(batchCount: Int, blockCount: Int) -> Bool {
-        batchCount >= workerCount + 2 && blockCount >= workerCount * BatchSHA256.laneCount
+        guard batchCount >= workerCount + 2 else { return false }
+        return releasedUnitCount < Self.earlyUnitCount
+            || blockCount >= workerCount * BatchSHA256.laneCount
     }
 
     private static func spareCount(in unitCount: Int) -> Int { max(0, unitCount - ownedUnitCount) }

@@ -41,14 +41,15 @@ BUDGETS = {
 # Indexes and other small shards have five replicas each, which are sent once they are complete.
 SMALL_FILES = {'upload': 10, 'read': 0, 'add': 10, 'get': 0, 'parts and their read': 20}
 # The add has eight streams, and each opens, reserves and seals.
-MOST_COMMANDS = 60
+MOST_COMMANDS = 75
 BATCH_BYTES = 16 * MIB
 
 
 @contextlib.contextmanager
 def reference_installation(bench):
-    # Without the tests' short timers, no join or repair adds to the counts.
-    cluster = Servers(bench, disks=4, erasure='8+4', environment=SETTINGS | {'INGESTD_TIMERS_HOUSEKEEPING': '10m'})
+    # Without the tests' short timers, no join or capacity report adds to the counts.
+    timers = dict.fromkeys(('INGESTD_TIMERS_HOUSEKEEPING', 'INGESTD_TIMERS_CAPACITY'), '10m')
+    cluster = Servers(bench, disks=4, erasure='8+4', environment=SETTINGS | timers)
     clients = listen_on(cluster.peers)
     with cluster:
         for server in cluster.peers:
