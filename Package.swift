@@ -215,8 +215,9 @@ let package = Package(
         .target(
             name: "IngestServer",
             dependencies: [
-                "AsyncSupport", "CZlib", "ClusterCore", "DatasetEditing", "EditService",
-                "ErasureCoding", "EtcdSupervisor", "Hashing", "ImportPipeline", "ImportService",
+                "AsyncSupport", "CLibcrypto", "CZlib", "ClusterCore", "DatasetEditing",
+                "EditService", "ErasureCoding", "EtcdSupervisor", "Hashing", "ImportPipeline",
+                "ImportService",
                 "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "PeerTransport", "Pinset",
                 "PosixIO", "ReplicatedLog", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
                 "Telemetry", "Unpacking", "UploadService", "WebAssets",
@@ -258,7 +259,7 @@ let package = Package(
         .target(
             name: "IngestClient",
             dependencies: [
-                "AsyncSupport", "CFileSystems", "CFileSystems", "DatasetIndex", "FileImport",
+                "AsyncSupport", "CFileSystems", "DatasetIndex", "FileImport",
                 "Hashing", "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PosixIO",
                 "ShardPlanner", "Spill", "Unpacking",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),

@@ -11,6 +11,8 @@ final class FileTreeContent: UploadContent {
     private let progress: ProgressReport?
     /// Pauses at each further top-level entry instead of rejecting it.
     var splitsRoots = false
+    /// Otherwise a text field becomes a file that is named by its CID.
+    var requiresNames = false
     /// The first path component of the current root; empty if the root has no name.
     private var rootName: [UInt8]?
     /// The entry that starts the next root, and the rest of its piece.
@@ -74,6 +76,7 @@ final class FileTreeContent: UploadContent {
     private func handle(_ event: UploadReader.Event) throws {
         switch event {
         case .beginFile(let entry):
+            if requiresNames, entry.path.components.isEmpty { throw UnnamedPart() }
             progress?.begin(entry.path)
             pipeline.beginFile(entry.path, entry.metadata)
         case .data(let bytes):
@@ -95,5 +98,13 @@ final class FileTreeContent: UploadContent {
 
     func abandon() async {
         await pipeline.abandon()
+    }
+}
+
+private struct UnnamedPart: CodedError {
+    var errorCode: ErrorCode { .badMultipart }
+    var description: String {
+        "a part of the form has no file name, so nothing was stored; with curl, write "
+            + "-F file=@PATH, including the @"
     }
 }

@@ -23,7 +23,8 @@ package final class SingleRequestUpload {
         package var followsKubo = false
         /// See `UploadReader`.
         package var isFromBrowser = false
-        package var plusIsSpace = true
+        /// The form follows HTML, and not IPFS: a plus is literal, and every file has a name.
+        package var isPlainForm = false
         /// The state must remember the result under the ID of the upload.
         package var needsRecord = false
         package var progress: ProgressReport?
@@ -128,7 +129,7 @@ package final class SingleRequestUpload {
         var form = UploadReader(
             boundary: boundary, followsKubo: request.followsKubo,
             isFromBrowser: request.isFromBrowser)
-        form.plusIsSpace = request.plusIsSpace
+        form.plusIsSpace = !request.isPlainForm
         guard parameters.format != .car else {
             let archive = ArchiveImport(
                 sink: session, storage: maker.peer.storage, slabs: maker.slabs)
@@ -138,6 +139,7 @@ package final class SingleRequestUpload {
             boundary: boundary, pipeline: try maker.makePipeline(parameters, session),
             progress: request.progress)
         tree.reader = form
+        tree.requiresNames = request.isPlainForm
         tree.splitsRoots =
             try request.followsKubo && parameters.target == nil && !parameters.importOptions().wrap
         return tree

@@ -123,7 +123,9 @@ struct AddRoute: Sendable {
     ) async throws -> (result: UploadResult, receivedByteCount: Int) {
         defer { withExtendedLifetime(slot) {} }
         var byteCount = 0
-        let body = try body(of: call.request, slot) { byteCount += $0 }
+        // The released routes ignore these headers.
+        let checksums = try call.hasAddPath ? BodyChecksum.declared(in: call.request.headers) : []
+        let body = try body(of: call.request, slot, checksums: checksums) { byteCount += $0 }
         let upload = try await SingleRequestUpload(id, form, maker: maker)
         call.context.acceptBody()
         do {
@@ -135,6 +137,7 @@ struct AddRoute: Sendable {
                     "the connection closed after \(byteCount) bytes, so nothing was stored; "
                         + "send the request again")
             }
+            for checksum in checksums { try checksum.verify() }
             let result = try await upload.finish()
             return (result, byteCount)
         } catch {
@@ -190,7 +193,7 @@ struct AddRoute: Sendable {
         let boundary = try Self.boundary(of: call, parameters)
         var form = SingleRequestUpload.Request(parameters, boundary: boundary, log: log)
         form.followsKubo = followsKubo
-        form.plusIsSpace = !call.hasAddPath
+        form.isPlainForm = call.hasAddPath
         // Kubo's JavaScript client sends unnamed content from browsers too.
         form.isFromBrowser = !followsKubo && request.headers[.origin] != nil
         form.author = call.token?.id
@@ -230,10 +233,15 @@ struct AddRoute: Sendable {
     }
 
     private func body(
-        of request: Request, _ slot: UploadSlot, received: @escaping (Int) -> Void
+        of request: Request, _ slot: UploadSlot, checksums: [BodyChecksum] = [],
+        received: @escaping (Int) -> Void
     ) throws -> UploadBody {
         let isCompressed = try Self.isCompressed(request.headers[.contentEncoding])
-        return UploadBody(request.body, isCompressed: isCompressed) { [metrics] count in
+        let pieces = request.body.map { piece in
+            for checksum in checksums { checksum.append(piece) }
+            return piece
+        }
+        return UploadBody(pieces, isCompressed: isCompressed) { [metrics] count in
             metrics.received(count)
             slot.receive(count)
             received(count)

@@ -1,5 +1,8 @@
 """Uploads in one request, from real HTTP clients and from raw connections."""
+import base64
 import contextlib
+import gzip
+import hashlib
 import json
 import pathlib
 import shutil
@@ -162,7 +165,37 @@ def progress_lines_continue_while_the_body_pauses(bench):
         expect(json.loads(b''.join(pieces).splitlines()[-1])['root'], 'the last line is not the root')
 
 
+def a_declared_checksum_is_verified(bench):
+    def checksums(body):
+        md5, sha256, sha512 = (
+            base64.b64encode(hashlib.new(name, body).digest()).decode() for name in ('md5', 'sha256', 'sha512'))
+        return [
+            ('Content-MD5', md5), ('Content-Digest', f'sha-256=:{sha256}:'),
+            ('Repr-Digest', f'crc32c=:AAAAAA==:, sha-512=:{sha512}:')]
+
+    unusable = [('Content-MD5', 'hex'), ('Content-Digest', 'crc32c=:AAAAAA==:'), ('Content-Digest', 'sha-256')]
+    bodies = [(b'', []), (random_bytes('body', 2 * MIB), []), (gzip.compress(b'text'), [('Content-Encoding', 'gzip')])]
+    with bench.daemon() as daemon:
+        for body, headers in bodies:
+            for header in checksums(body + b'x') + unusable:
+                answer = daemon.api.request('PUT', '/add/set/f', [*headers, header], body)
+                expect(answer.status == 400 and header[0].encode() in answer.body, '%s gets %s', header, answer)
+        daemon.expect_empty()
+        for body, headers in bodies:
+            answer = daemon.api.request('PUT', '/add/set/f', headers + checksums(body), body)
+            expect(answer.status == 200, 'correct checksums get %s', answer)
+
+
+def a_form_with_a_text_field_is_refused(bench):
+    with bench.daemon() as daemon:
+        for fields in ['-Ffile=a.txt'], [f'-Ffile=@{__file__}', '-Ffile=b.txt']:
+            said = subprocess.check_output(['curl', '-s', *fields, f'{daemon.api.url}/add/set/'], text=True)
+            expect('including the @' in said, '%s gets %s', fields, said)
+        daemon.expect_empty()
+
+
 CHECKS = [
     common_http_clients_store_the_root_of_put, common_http_clients_upload_through_nginx,
     the_examples_of_the_streaming_guide_upload_their_input, every_listener_ignores_upgrade_offers_and_closes_tunnels,
-    a_put_that_is_cut_or_stalls_stores_nothing, progress_lines_continue_while_the_body_pauses]
+    a_put_that_is_cut_or_stalls_stores_nothing, progress_lines_continue_while_the_body_pauses,
+    a_declared_checksum_is_verified, a_form_with_a_text_field_is_refused]
