@@ -71,7 +71,11 @@ extension CommitMachine {
         guard let shard = openShard else { preconditionFailure("no shard is open") }
         let isExtended = needed > shard.reservedByteCount
         let target =
-            isExtended ? extendedReservation(atLeast: needed, in: state) : shard.reservedByteCount
+            isExtended
+            ? min(
+                extendedReservation(atLeast: needed, in: state),
+                harmlessReservation(atLeast: needed, in: state))
+            : shard.reservedByteCount
         var actions: [Action] = []
         // The spool comes first, because a reservation in the state cannot be lowered again.
         if shard.needsSpool {
@@ -220,6 +224,18 @@ extension CommitMachine {
         var limit = reservesGradually ? needed + needed / 2 : estimated
         if reservesSparingly { limit = needed + needed / 8 }
         return min(usual, limit, needed + allowance.reservationStepByteCount)
+    }
+
+    /// A reservation that outgrows a disk moves to another one, where the shard may survive less. So
+    /// a guess takes only a small part of what its fullest holder has left.
+    private func harmlessReservation(atLeast needed: Int, in state: PinsetState) -> Int {
+        let holders = state.reservation(plan.upload, number: shards.count)?.peers ?? []
+        let free = holders.compactMap { state.peer($0) }.map {
+            $0.capacityByteCount - $0.usedByteCount - $0.reservedByteCount
+        }
+        guard reservesGradually, let least = free.min() else { return .max }
+        let dataCount = plan.options.policy.erasure?.dataCount ?? 1
+        return needed + max(Self.marginByteCount, min(least, 1 << 40) / 16 * dataCount)
     }
 
     private func byteCountPerPeer(forFile byteCount: Int) -> Int {
