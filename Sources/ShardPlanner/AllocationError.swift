@@ -41,14 +41,14 @@ package struct AllocationShortfall: Equatable, Sendable, CustomStringConvertible
 
     package var description: String {
         let peers = "\(required) \(required == 1 ? "peer" : "peers")"
+        let holders = peers + (required == 1 ? " or disk" : " or disks")
         guard counts.noRoom > 0 else {
-            return "the redundancy needs \(peers), found \(found) (others: \(counts); an erasure "
+            return "the redundancy needs \(holders), found \(found) (others: \(counts); an erasure "
                 + "code uses one peer per host, or one disk each with cluster.failure-domain: "
                 + "disk); start or add peers or disks, or lower the redundancy"
         }
         // The check before an upload's first shard allocates one byte.
         let subject = shardByteCount == 1 ? "the upload" : "shard of \(shardByteCount) bytes"
-        let holders = peers + (required == 1 ? " or disk" : " or disks")
         return "\(subject) needs \(holders) with enough free space, found \(found) (others: "
             + "\(counts); largest free space after reservations and headroom: "
             + "\(largestFreeByteCount) bytes); \(AllocationError.remedy)"

@@ -76,6 +76,9 @@ struct CapacityCommand: AsyncParsableCommand {
             throw ValidationError(
                 "--add '\(text)' must have the form SERVER=COUNTxSIZE, such as four=12x24TB")
         }
+        guard text.prefix(while: { $0 != "@" }).last?.isNumber == false else {
+            throw ValidationError("--add '\(text)' needs a unit after the size, as in four=12x24TB")
+        }
         return disks
     }
 
@@ -91,6 +94,10 @@ struct CapacityCommand: AsyncParsableCommand {
             $0.toleratedFailures.hosts >= survived.hosts
                 && $0.toleratedFailures.zones >= survived.zones
         }.reduce(0) { $0 + $1.bytes }
+        if let best = planned.tiers.first?.toleratedFailures, best.hosts < survived.hosts {
+            return text
+                + " With it, the protection is weaker: shards survive \(best.phrase(insteadOf: survived))."
+        }
         guard without.isEmpty, equallySafe < today.bytes - today.bytes / 50 else { return text }
         return text
             + " The change reduces that to \(ByteCountText.text(equallySafe)), because shards would first spread more widely."

@@ -1,4 +1,5 @@
 import IngestAPI
+import ShardPlanner
 
 /// `shards why` on a terminal: the rule, and then the disks by server.
 struct ShardExplanation {
@@ -30,7 +31,8 @@ struct ShardExplanation {
             why.rule.map { "The rule: \($0)." },
         ]
         let closing = [
-            "The reasons are those of \(why.decidedAt), when it was \(why.cause?.message ?? "uploaded").",
+            "The reasons are those of \(why.decidedAt), when it was \(why.cause?.message ?? "uploaded"). "
+                + "They count \(ByteCountText.text(Int(clamping: why.neededBytes))) for each file, which was its reservation then.",
             why.historyError.map { "They are not available: \($0)." },
             why.isReplayedEqually == true ? "The archived log reproduces the decision." : nil,
         ]

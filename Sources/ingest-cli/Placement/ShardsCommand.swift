@@ -27,7 +27,7 @@ struct ShardsCommand: AsyncParsableCommand {
             discussion: """
                 A terminal gets a summary by server and disk, and the shards that need attention.
 
-                In the list, a replica is marked "lost" while its peer or disk is offline, and "damaged" if its \
+                In the list, a replica is marked "offline" ("lost" in a pipe) while its peer or disk is down, and "damaged" if its \
                 file is corrupt or missing. PEER:PATH names a disk. #N is the number of an erasure-coded fragment. With a path, \
                 BLOCKS and BYTES count only the blocks of that file or subtree.
 
@@ -196,7 +196,8 @@ extension ShardTable.Shard {
     var holdersText: String {
         let holders = peers.map { holder -> String in
             let fragment = holder.fragment.map { "#\($0) " } ?? ""
-            let state = holder.state == "stored" ? "" : " \(holder.state)"
+            let isOffline = holder.state == "lost" && Console.shared.outputIsTerminal
+            let state = holder.state == "stored" ? "" : isOffline ? " offline" : " \(holder.state)"
             return fragment + holderText(holder.id, holder.name, holder.disk) + state
         }
         if holders.isEmpty { return "none" }

@@ -6,7 +6,7 @@ from browser import open_browser
 from catalog import mark
 from cli.checks_client import run_on_terminal
 from cli.checks_client_versions import write_tree
-from client import DONE, NO_SPACE, REFUSED, Client
+from client import DONE, LOCAL, NO_SPACE, REFUSED, Client
 from cluster import MIB
 from cluster_version import expect_newest_version
 from daemon import eventually, expect
@@ -116,6 +116,21 @@ def a_growing_shard_leaves_a_disk_that_is_too_small(bench):
             'a reservation is left')
 
 
+@mark('ci')
+def an_add_in_streams_that_just_fits_keeps_its_protection(bench):
+    sizes, settings = [28 * MIB, 256 * MIB, 256 * MIB], {'INGESTD_TIMERS_REPAIR': '10m'}
+    with Servers(bench, peers=3, disks=2, erasure='2+1', capacities=sizes, environment=settings) as cluster:
+        small = cluster.peers[0]
+        expect_newest_version(small)
+        client = Client(bench, small.api)
+        # Its only shard has one fragment on a disk of the small server.
+        tree = source(bench, 'set', int(0.49 * fitting(client)))
+        summary = on_terminal(client, 'add', '--no-progress', '--streams', 1, '--name', 'set', tree)
+        expect_words(summary, 'survives 1 server')
+        expect_words(on_terminal(client, 'capacity', '--without', 'p0'), 'weaker', 'but no server')
+        expect_words(client.run('capacity', '--add', 'p3=3x60', status=LOCAL)[1], 'needs a unit')
+
+
 def capacity_plans_servers_that_do_not_exist_yet(bench):
     with server(bench, 1) as daemon:
         added = [word for name in ('one', 'two', 'three') for word in ('--add', f'{name}=12x20TB')]
@@ -127,5 +142,6 @@ CHECKS = [
     unequal_servers_store_what_capacity_reports,
     a_full_server_is_foreseen_and_shown_in_every_view,
     a_growing_shard_leaves_a_disk_that_is_too_small,
+    an_add_in_streams_that_just_fits_keeps_its_protection,
     capacity_plans_servers_that_do_not_exist_yet,
 ]
