@@ -8,7 +8,7 @@ import PosixIO
 package struct VerifiedArchive {
     /// Bytes that have arrived and not been taken. More blocks arrive while enough for all lanes
     /// are verified.
-    private static let windowByteCount = max(8 << 20, 2 * BatchSHA256.laneCount << 20)
+    private static let windowByteCount = max(8 << 20, (BatchSHA256.laneCount + 2) << 20)
 
     private struct Batch {
         let sections: [CARReader.Section]
