@@ -14,12 +14,15 @@ class Advice:
     def __init__(self, bench, installation):
         self._bench, self._installation = bench, installation
 
-    def expect_cause(self, code):
-        """Returns the cause once `health` leads with it, in a text that fits a terminal."""
+    def expect_cause(self, code, after=()):
+        """Returns the cause once `health` leads with it, in a text that fits a terminal.
+
+        `after`: the codes that may precede it.
+        """
         found = []
 
         def find():
-            found[:] = self._causes()
+            found[:] = [cause for cause in self._causes() if cause['code'] not in after]
             return None if found and found[0]['code'] == code else f'health does not lead with {code}: {found}'
         expect_in_time(find)
         text = self._client().run('health', status=PARTIAL)[0]
