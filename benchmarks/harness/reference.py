@@ -124,7 +124,6 @@ def rclone_copy(system: System, source: object, target: object) -> None:
         "ACCESS_KEY_ID": system.access_key,
         "SECRET_ACCESS_KEY": system.secret,
     }
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
-    environment |= {f"RCLONE_CONFIG_M_{name}": value for name, value in remote.items()}
-    environment |= {"RCLONE_CONFIG": os.devnull, "AWS_EC2_METADATA_DISABLED": "true"}
+    environment = {f"RCLONE_CONFIG_M_{name}": value for name, value in remote.items()}
+    environment |= {"RCLONE_CONFIG": os.devnull, "AWS_CA_BUNDLE": "", "AWS_EC2_METADATA_DISABLED": "true"}
     run("rclone", "copy", "--ca-cert", system.ca_file, source, target, env=environment)
