@@ -80,7 +80,7 @@ struct HashQueue {
         return pass
     }
 
-    /// Takes back the incomplete jobs of a pass.
+    /// Requeues the incomplete jobs of a pass.
     ///
     /// - Returns: The requests that are complete now.
     mutating func finish(_ pass: HashPass) -> [HashRequest] {
