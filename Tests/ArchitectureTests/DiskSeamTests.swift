@@ -27,6 +27,7 @@ struct DiskSeamTests {
                 "PosixIO/FileDescriptor.swift: case .createOrUpdate: O_RDWR | O_CREAT",
                 "PosixIO/FileDescriptor.swift: case .append: O_RDWR | O_CREAT | O_APPEND",
                 "PosixIO/FileDescriptor.swift: flags & O_CREAT == 0",
+                #"PosixIO/FileDescriptor.swift: open("/proc/self/fd/\(number)", (forWriting ? O_WRONLY : O_RDONLY) | O_CLOEXEC)"#,
             ],
         "scratch, which has no name, or loses it at once": [
             "PosixIO/FileDescriptor.swift: open(directory, cshims_o_tmpfile() | O_RDWR | O_CLOEXEC, 0o600)",
