@@ -64,13 +64,7 @@ package struct DatasetLocation: Equatable, Sendable {
         } else {
             end = existing.first ?? ends[0]
             name = prefix(end)
-            let versioned = bytes.indices.prefix(PinParameters.maximumNameByteCount).contains {
-                existing.isEmpty && bytes[$0] == UInt8(ascii: "@") && isDataset(prefix($0))
-            }
-            if versioned {
-                throw .invalid(
-                    text, reason: "versions are immutable; omit @VERSION to edit the newest")
-            }
+            if existing.isEmpty { try Self.refuseVersion(in: text, isDataset: isDataset) }
         }
         guard !name.isEmpty, name != ".", name != ".." else {
             throw .invalid(text, reason: "expected NAME/path, starting with the name of a dataset")
@@ -80,6 +74,19 @@ package struct DatasetLocation: Equatable, Sendable {
         } catch {
             throw .invalid(text, reason: "a path cannot contain .. or NUL")
         }
+    }
+
+    /// Checks a text that would create a dataset. If it begins with `NAME@`, the new dataset would
+    /// hide a version of `NAME`.
+    package static func refuseVersion(in text: String, isDataset: (String) -> Bool) throws(Failure)
+    {
+        let bytes = Array(text.utf8.prefix(PinParameters.maximumNameByteCount))
+        let namesVersion = bytes.indices.contains {
+            bytes[$0] == UInt8(ascii: "@")
+                && isDataset(String(decoding: bytes[..<$0], as: UTF8.self))
+        }
+        guard namesVersion else { return }
+        throw .invalid(text, reason: "versions are immutable; omit @VERSION to edit the newest")
     }
 
     /// The readings in which `@latest` belongs to the name of an entry in a dataset with a shorter

@@ -37,6 +37,7 @@ struct AddRoute: Sendable {
             if let earlier = try await earlierResponse(of: id, parameters, call) { return earlier }
             (keyed, form.needsRecord) = (id, true)
         }
+        if call.hasAddPath { try await refuseVersion(named: parameters.pin.name, by: call) }
         let (id, slot) = try await admit(call, as: keyed)
         var response =
             try await call.hasAddPath
@@ -76,6 +77,19 @@ struct AddRoute: Sendable {
         let path = (call.request.head.path ?? "").utf8.prefix { $0 != UInt8(ascii: "?") }
         return try AddParameters(
             path: path, isPut: call.request.method == .put, query: items, now: .now)
+    }
+
+    /// As for `ingest-cli put`, `NAME@VERSION` does not create a dataset.
+    private func refuseVersion(named name: String, by call: APICall) async throws {
+        guard name.utf8.contains(UInt8(ascii: "@")) else { return }
+        try await maker.peer.driver.read { [token = call.token] state in
+            func isDataset(_ name: String) -> Bool {
+                token?.admits(name: name) != false
+                    && state.dataset(nil, orNamed: name, owner: token?.owner)?.isRemoved == false
+            }
+            guard !isDataset(name) else { return }
+            try DatasetLocation.refuseVersion(in: name, isDataset: isDataset)
+        }
     }
 
     private func respondWithSummary(

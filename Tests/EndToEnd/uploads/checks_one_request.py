@@ -194,8 +194,19 @@ def a_form_with_a_text_field_is_refused(bench):
         daemon.expect_empty()
 
 
+def a_put_to_a_version_creates_no_dataset(bench):
+    with bench.daemon() as daemon:
+        for name in 'mail@example.org', 'mail', 'mail@example.org':
+            answer = daemon.api.request('PUT', f'/add/{name}/f', [], b'text')
+            expect(answer.status == 200, '%s gets %s', name, answer)
+        for name in 'mail@1', 'mail@latest':
+            answer = daemon.api.request('PUT', f'/add/{name}/f', [], b'other')
+            expect(answer.status == 400 and b'omit @VERSION' in answer.body, '%s gets %s', name, answer)
+        expect(len(daemon.api.get_lines('/catalog')) == 2, 'a dataset hides a version')
+
+
 CHECKS = [
     common_http_clients_store_the_root_of_put, common_http_clients_upload_through_nginx,
     the_examples_of_the_streaming_guide_upload_their_input, every_listener_ignores_upgrade_offers_and_closes_tunnels,
     a_put_that_is_cut_or_stalls_stores_nothing, progress_lines_continue_while_the_body_pauses,
-    a_declared_checksum_is_verified, a_form_with_a_text_field_is_refused]
+    a_declared_checksum_is_verified, a_form_with_a_text_field_is_refused, a_put_to_a_version_creates_no_dataset]
