@@ -50,15 +50,7 @@ package struct Destination: Sendable {
     package func remainder(of local: RawPath) -> RawPath? {
         // A path that cannot be examined leads nowhere.
         guard existingDirectory != nil, let own = try? parent.file.loadStatus() else { return nil }
-        let names = local.bytes.split(separator: UInt8(ascii: "/")).filter {
-            $0 != [UInt8(ascii: ".")]
-        }
-        let last = names.dropLast().first { name in
-            let status = try? Directory.current.loadStatus(
-                Array(local.bytes[..<name.endIndex]), followingLinks: true)
-            return status?.device == own.device && status?.inode == own.inode
-        }
-        return last.map { RawPath(bytes: Array(local.bytes[$0.endIndex...])) }
+        return local.remainder(after: own)
     }
 
     /// Opens the directory that a stored directory has become.

@@ -147,7 +147,17 @@ struct SourceFlags: ParsableArguments {
             ? ArchivePart.groups(paths) : areJoined ? [paths] : paths.map { [$0] }
         return try groups.map { group in
             input.source = try source(of: group)
+            input.trees.forEach(warnOfPatterns)
             return input
+        }
+    }
+
+    private func warnOfPatterns(thatRepeat tree: AddInput.Tree) {
+        for pattern in ignore {
+            guard let meant = tree.correction(of: pattern) else { continue }
+            Console.shared.warn(
+                "--exclude '\(pattern)' skips nothing, because patterns are relative to "
+                    + "\(tree.argument); write '\(meant)'")
         }
     }
 

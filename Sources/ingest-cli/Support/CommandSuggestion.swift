@@ -10,11 +10,12 @@ enum CommandSuggestion {
         "copy": "cp", "log": "versions", "datasets": "dataset ls",
     ]
 
-    /// - Returns: `nil` unless the arguments begin with a word that is no command.
+    /// - Returns: `nil` unless the first word after the service options is no command.
     static func message(for arguments: [String], of root: any ParsableCommand.Type) -> String? {
         var parent = root
         var path = [root._commandName]
-        for word in arguments.prefix(while: { !$0.hasPrefix("-") && $0 != "help" }) {
+        let words = arguments.dropFirst(serviceOptionCount(in: arguments))
+        for word in words.prefix(while: { !$0.hasPrefix("-") && $0 != "help" }) {
             let commands = parent.configuration.subcommands
             if let known = commands.first(where: { names(of: $0).contains(word) }) {
                 parent = known
@@ -33,6 +34,14 @@ enum CommandSuggestion {
                 + (advice ?? "'\(prefix) --help' lists the commands")
         }
         return nil
+    }
+
+    /// How many of the first arguments are options such as `--api`, or their values.
+    private static func serviceOptionCount(in arguments: [String]) -> Int {
+        // A prefix that does not parse ends in an option without its value, or in another word.
+        (0...min(arguments.count, 10)).last {
+            (try? ServiceOptions.parse(Array(arguments.prefix($0)))) != nil
+        } ?? 0
     }
 
     private static func nearest(to word: String, among commands: [any ParsableCommand.Type])

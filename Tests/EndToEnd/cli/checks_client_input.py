@@ -81,6 +81,33 @@ def all_unreadable_files_are_listed_before_any_upload(bench):
         expect(root == HELLO_AS_A, 'without the unreadable files the root is %s', root)
 
 
+def a_pattern_that_repeats_the_source_gets_a_warning(bench):
+    tree = bench.directory / 'tree'
+    (tree / 'private').mkdir(parents=True)
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+
+        def messages(command, pattern):
+            return shell(bench, client, f'"$0" {command} --exclude "{pattern}"').stderr
+
+        for command in 'add --only-hash tree', 'put tree set/':
+            for pattern in 'tree/private', './tree/private', tree / 'private':
+                said = messages(command, pattern)
+                expect("write '/private'" in said, '%s with %s prints %r', command, pattern, said)
+        (tree / 'tree').mkdir()
+        for pattern in 'tree/private', '/private', 'tree', '*.log':
+            said = messages('add --only-hash tree', pattern)
+            expect('skips nothing' not in said, '%s gets %r', pattern, said)
+
+
+def an_unknown_command_gets_the_nearest_one(bench):
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        for options in '', f'--api {daemon.api.url} --enc=json':
+            said = shell(bench, client, f'"$0" {options} ad photos', status=LOCAL).stderr
+            expect("did you mean 'ingest-cli add'" in said, 'after %r, it prints %r', options, said)
+
+
 def commands_accept_dataset_names(bench):
     tree = write(bench, 'tree/a').parent
     with bench.daemon() as daemon:
@@ -168,4 +195,5 @@ def add_warns_about_a_single_replica_in_a_cluster(bench):
 CHECKS = [
     pipes_given_as_paths_are_read, paths_need_not_be_utf8, all_unreadable_files_are_listed_before_any_upload,
     commands_accept_dataset_names, receipts_survive_editors_but_not_edits, get_exports_a_verified_car,
-    control_characters_never_reach_a_terminal, add_warns_about_a_single_replica_in_a_cluster]
+    control_characters_never_reach_a_terminal, add_warns_about_a_single_replica_in_a_cluster,
+    a_pattern_that_repeats_the_source_gets_a_warning, an_unknown_command_gets_the_nearest_one]
