@@ -61,6 +61,8 @@ def the_local_cluster_can_have_disks(bench):
             shell.run('Scripts/cluster --disks 3 cluster; seq 100000 > numbers; ingest-cli add --name numbers numbers')
             shell.run('Scripts/cluster --stop cluster; if Scripts/cluster --disks 4 cluster; then exit 1; fi')
             shell.run(WAIT_FOR + 'Scripts/cluster cluster; wait_for "ingest-cli health"')
+            shell.run(WAIT_FOR + 'kill -9 "$(cat cluster/peer1.pid)"; wait_for "Scripts/cluster cluster"')
+            shell.run(WAIT_FOR + 'wait_for "ingest-cli health"')
             shards = shell.run('ingest-cli shards numbers')
             disks = set(re.findall(r'peer(\d)-disks/(d\d)', shards))
             expect(sorted(peer for peer, _ in disks) == list('001122'), 'expected two disks on each peer:\n%s', shards)
