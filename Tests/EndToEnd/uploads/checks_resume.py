@@ -725,8 +725,9 @@ def curl_alone_goes_on_by_the_commands_of_the_readme(bench):
         offset, answer = shell('U=' + upload, asking, 'echo $O', sending).splitlines()
         expect(offset == '2000000', 'it goes on at %s', offset)
         root = json.loads(answer)['cid']
-        daemon.expect_reads(root, content)
-        expect(root == one_shot(daemon, [Entry('big.tar', content)]), 'the root is another one')
+        daemon.expect_reads(f'{root}/big.tar', content)
+        direct = daemon.api.request('PUT', '/add/direct/big.tar', [], content)
+        expect(root == json.loads(direct.body)['root'], 'one request gives another root')
 
 
 @mark('full')
