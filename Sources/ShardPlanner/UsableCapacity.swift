@@ -33,6 +33,8 @@ package struct UsableCapacity: Equatable, Sendable {
     package private(set) var tiers: [Tier] = []
     /// The disks that are full when the first tier ends, if others then have much space left.
     package private(set) var limitingDisks: [PeerID] = []
+    /// The shard size that the figures assume. On small disks it is below that of the demand.
+    package private(set) var shardByteCount = 0
     /// The disks after everything has been stored.
     package private(set) var filledDisks: [PeerCapacity]
 
@@ -44,8 +46,8 @@ package struct UsableCapacity: Equatable, Sendable {
         let available = demand.available(among: disks)
         guard let (form, best) = demand.bestForm(on: disks, available) else { return }
         tiers = [Tier(tolerance: best, byteCount: 0)]
-        let shardContent =
-            Double(form.fileByteCount) * Double(form.scheme?.dataCount ?? 1) * Self.contentShare
+        shardByteCount = form.fileByteCount * (form.scheme?.dataCount ?? 1)
+        let shardContent = Double(shardByteCount) * Self.contentShare
         var afterFirstTier = disks
         var remaining = Double(min(byteLimit, 1 << 62))
         while remaining >= 1, let step = nextStep(form, available) {

@@ -4,6 +4,9 @@ import Pinset
 import ShardPlanner
 
 extension CapacityDocument {
+    /// Smaller shards are never advised.
+    private static let smallestShardByteCount = 4 << 20
+
     package init(
         _ outlook: CapacityOutlook, for policy: AllocationPolicy, shardByteCount: Int,
         refusesWeaker: Bool
@@ -26,6 +29,11 @@ extension CapacityDocument {
             refusedBytes = usable.tiers.dropFirst(accepted.count).reduce(0) { $0 + $1.byteCount }
         }
         limitedBy = Self.names(of: Set(usable.limitingDisks), in: outlook)
+        let assumed = max(Self.smallestShardByteCount, (usable.shardByteCount >> 20) << 20)
+        if totalBytes > assumed, shardByteCount / 2 > assumed { shardBytes = assumed }
+        if outlook.disks.contains(where: { $0.state != .up && $0.state != .draining }) {
+            omitsOfflineSpace = true
+        }
         var empty = outlook.disks
         for index in empty.indices {
             (empty[index].usedByteCount, empty[index].reservedByteCount) = (0, 0)

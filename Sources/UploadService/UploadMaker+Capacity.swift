@@ -9,9 +9,12 @@ package struct DoesNotFit: CodedError {
     package var errorCode: ErrorCode { .noSpace }
 
     package init(byteCount: Int, _ capacity: CapacityDocument, cause: String) {
+        let outage =
+            capacity.omitsOfflineSpace == true
+            ? " while a server or disk is down, so see ingest-cli health first" : ""
         description =
             "about \(ByteCountText.text(min(byteCount, capacity.totalBytes))) of \(ByteCountText.text(byteCount)) fit "
-            + "with \(capacity.redundancy.phrase): \(cause)"
+            + "with \(capacity.redundancy.phrase)\(outage): \(cause)"
     }
 }
 

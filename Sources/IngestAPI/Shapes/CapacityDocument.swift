@@ -31,6 +31,10 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
     package var bytesIfEmpty = 0
     /// Present if `cluster.refuse-weaker-placement` excludes further tiers.
     package var refusedBytes: Int?
+    /// The shard size that the figures assume. Present if the disks are too small for the usual one.
+    package var shardBytes: Int?
+    /// Present if a server or disk is down, whose space the figures omit.
+    package var omitsOfflineSpace: Bool?
 
     private enum CodingKeys: String, CodingKey {
         case redundancy, tiers, message
@@ -38,6 +42,8 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
         case bytesAfterRebalance = "bytes_after_rebalance"
         case bytesIfEmpty = "bytes_if_empty"
         case refusedBytes = "refused_bytes"
+        case shardBytes = "shard_bytes"
+        case omitsOfflineSpace = "omits_offline_space"
     }
 
     package init(redundancy: RedundancyDocument, tiers: [Tier]) {

@@ -2393,6 +2393,8 @@ components:
         bytes_after_rebalance: {type: integer, description: 'The first tier after a rebalance, if that was estimated and is clearly larger.'}
         bytes_if_empty: {type: integer}
         refused_bytes: {type: integer, description: The further space that cluster.refuse-weaker-placement excludes.}
+        shard_bytes: {type: integer, description: The shard size that the figures assume. Present if the disks are too small for the usual one.}
+        omits_offline_space: {type: boolean, description: Present if a server or disk is down.}
     ToleratedFailures:
       type: object
       description: Further failures that leave the data readable in the worst case. Absent if it is already unreadable.

@@ -29,6 +29,10 @@ struct ShardExplanation {
         let opening = [
             "\(title) \(why.misplaced == true ? "is misplaced and " : "")\(condition).",
             why.rule.map { "The rule: \($0)." },
+            hasReplicasInPlaceOfFragments
+                ? "It has replicas, although its disks were chosen for fragments: a shard below "
+                    + "64 KiB is too small for an erasure code, and uses only some of those disks."
+                : nil,
         ]
         let closing = [
             "The reasons are those of \(why.decidedAt), when it was \(why.cause?.message ?? "uploaded"). "
@@ -40,6 +44,11 @@ struct ShardExplanation {
             texts.compactMap(\.self).flatMap { HealthText.wrapped($0, after: "") }
         }
         return wrapped(opening) + [""] + serverLines + [""] + wrapped(closing)
+    }
+
+    private var hasReplicasInPlaceOfFragments: Bool {
+        why.erasure == nil && why.cause == nil
+            && verdicts.values.contains { $0.hasPrefix("chosen for a fragment") }
     }
 
     private var serverLines: [String] {

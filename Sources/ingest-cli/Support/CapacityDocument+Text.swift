@@ -20,6 +20,11 @@ extension CapacityDocument {
         if refusedBytes != nil {
             texts.append("Further uploads are refused (cluster.refuse-weaker-placement).")
         }
+        if let shardBytes {
+            texts.append(
+                "The disks are small for the shard size, so a large upload fits only with "
+                    + "--shard-size \(shardBytes >> 20)MiB.")
+        }
         return Self.wrapped(texts)
     }
 

@@ -131,6 +131,25 @@ def an_add_in_streams_that_just_fits_keeps_its_protection(bench):
         expect_words(client.run('capacity', '--add', 'p3=3x60', status=LOCAL)[1], 'needs a unit')
 
 
+@mark('ci')
+def small_disks_and_an_outage_are_named_with_what_fits(bench):
+    sizes = [12 * MIB, 32 * MIB, 32 * MIB]
+    with Servers(bench, peers=3, disks=2, erasure='2+1', capacities=sizes) as cluster:
+        expect_newest_version(cluster.peers[0])
+        client = Client(bench, cluster.peers[0].api)
+        expect_words(on_terminal(client, 'capacity'), 'fits only with --shard-size 4MiB')
+        tree = source(bench, 'set', int(0.6 * fitting(client)))
+        add = ['add', '--no-progress', '--streams', 1, '--name', 'set', '--shard-size', '4MiB', tree]
+        expect_words(on_terminal(client, *add), 'survives 1 server')
+        client.run('put', source(bench, 'small', 100), 'small/')
+        expect_words(on_terminal(client, 'shards', 'why', 'small', 0), 'too small for an erasure code')
+
+        cluster.peers[2].stop()
+        eventually(lambda: 'omits_offline_space' in client.run('capacity', '--enc', 'json')[0], 'no peer is down')
+        refusal = client.run('add', '--name', 'more', source(bench, 'more', 48 * MIB), status=NO_SPACE)[1]
+        expect_words(refusal, 'while a server or disk is down')
+
+
 def capacity_plans_servers_that_do_not_exist_yet(bench):
     with server(bench, 1) as daemon:
         added = [word for name in ('one', 'two', 'three') for word in ('--add', f'{name}=12x20TB')]
@@ -143,5 +162,6 @@ CHECKS = [
     a_full_server_is_foreseen_and_shown_in_every_view,
     a_growing_shard_leaves_a_disk_that_is_too_small,
     an_add_in_streams_that_just_fits_keeps_its_protection,
+    small_disks_and_an_outage_are_named_with_what_fits,
     capacity_plans_servers_that_do_not_exist_yet,
 ]
