@@ -21,9 +21,6 @@ extension PinsetState {
     /// move to and fro.
     static let balanceTolerance = 0.05
 
-    /// Most copies of a peer that a plan chooses from: the state answers nobody else meanwhile.
-    private static let choiceCount = 10_000
-
     /// Moves from the fullest peers to the emptiest ones, until all are as full as each other or no copy fits.
     ///
     /// - Parameters:
@@ -36,14 +33,8 @@ extension PinsetState {
         var plan = BalancePlan()
         guard able.count > 1 else { return plan }
         plan.leastByteCount = leastByteCount(among: able)
-        var balance = Balance(able)
-        for move in arrived { balance.leave(move) }
-        while plan.moves.count < limit, let move = nextMove(&balance) {
-            plan.moves.append(move)
-            // Two fragments of one shard could be sent to the same host, so only one of them moves.
-            let shard = shards[move.shard]?.fragmentOf.flatMap { shards[$0.shard] }
-            balance.make(move, settling: shard?.codings.flatMap(\.fragments) ?? [move.shard])
-        }
+        var planner = BalancePlanner(self, among: able, after: arrived)
+        while plan.moves.count < limit, let move = planner.nextMove() { plan.moves.append(move) }
         return plan
     }
 
@@ -75,99 +66,5 @@ extension PinsetState {
             let most = (mean + Self.balanceTolerance) * Double(peer.capacityByteCount)
             return sum + max(0, peer.usedByteCount + peer.reservedByteCount - Int(most))
         }
-    }
-
-    private func nextMove(_ balance: inout Balance) -> CopyMove? {
-        let order = balance.fullestFirst
-        for from in order {
-            for to in order.reversed() {
-                guard balance.fill(from) - balance.fill(to) > Self.balanceTolerance else { break }
-                if let move = move(from: from, to: to, &balance) { return move }
-            }
-        }
-        return nil
-    }
-
-    /// The largest copy whose move leaves the first peer no emptier than the other one.
-    private func move(from: PeerID, to: PeerID, _ balance: inout Balance) -> CopyMove? {
-        let copies = balance.copies(on: from) {
-            let groups = placements.groups(on: from)
-            let share = max(1, Self.choiceCount / max(1, groups.count))
-            var files: [CID] = []
-            for group in groups {
-                forEachFile(on: from, in: group, shardLimit: share) { files.append($0) }
-            }
-            return files.compactMap { cid in
-                shards[cid].map { ($0.description.fileByteCount, cid) }
-            }
-        }
-        for (byteCount, cid) in copies where balance.evens(byteCount, from: from, to: to) {
-            guard !balance.settled.contains(cid), let shard = shards[cid], isNeededByRoot(cid),
-                shard.replicationMax >= 0,
-                peersAllowed(for: shard)?.contains(to) != false
-            else { continue }
-            let holders = goodHolders(of: shard)
-            // A shard that lacks copies, or has too many, is for repair.
-            guard holders.count == shard.replicationMax, holders.contains(from),
-                shard.copy(on: to) == nil,
-                !siblingDomains(of: shard).contains(domain(of: to)),
-                holder(
-                    of: shard, replacedBy: to, freeing: from,
-                    fill: { [balance] in balance.fill($0) }) == from
-            else { continue }
-            return CopyMove(shard: cid, fileByteCount: byteCount, from: from, to: to)
-        }
-        return nil
-    }
-}
-
-/// How full peers are once the moves so far are made.
-private struct Balance {
-    private var peers: [PeerID: (usedByteCount: Int, capacityByteCount: Int)]
-    /// Files that the plan does not move again.
-    private(set) var settled: Set<CID> = []
-    /// The largest first.
-    private var copies: [PeerID: [(byteCount: Int, shard: CID)]] = [:]
-
-    init(_ records: [PeerRecord]) {
-        peers = Dictionary(
-            uniqueKeysWithValues: records.map {
-                ($0.peer, ($0.usedByteCount + $0.reservedByteCount, $0.capacityByteCount))
-            })
-    }
-
-    func fill(_ peer: PeerID) -> Double { fill(peer, with: 0) }
-
-    private func fill(_ peer: PeerID, with byteCount: Int) -> Double {
-        // Whoever is not here is no place to go to.
-        peers[peer].map { Double($0.0 + byteCount) / Double($0.1) } ?? 1
-    }
-
-    var fullestFirst: [PeerID] {
-        peers.keys.sorted { (fill($0), $0) > (fill($1), $1) }
-    }
-
-    func evens(_ byteCount: Int, from: PeerID, to: PeerID) -> Bool {
-        let filled = fill(to, with: byteCount)
-        return filled <= 1 && fill(from, with: -byteCount) >= filled
-    }
-
-    mutating func copies(
-        on peer: PeerID, _ load: () -> [(Int, CID)]
-    ) -> [(byteCount: Int, shard: CID)] {
-        if let known = copies[peer] { return known }
-        let sorted = load().sorted { ($1.0, $0.1) < ($0.0, $1.1) }
-        copies[peer] = sorted.map { (byteCount: $0.0, shard: $0.1) }
-        return copies[peer] ?? []
-    }
-
-    mutating func leave(_ move: CopyMove) {
-        peers[move.from]?.usedByteCount -= move.fileByteCount
-    }
-
-    mutating func make(_ move: CopyMove, settling files: [CID]) {
-        leave(move)
-        peers[move.to]?.usedByteCount += move.fileByteCount
-        settled.formUnion(files)
     }
 }

@@ -50,6 +50,25 @@ struct GrowthTests {
         try Self.expectNoRepair(&cluster)
     }
 
+    /// The small servers are the fullest, but must keep their fragments.
+    @Test(arguments: [[40, 40, 400], [40, 40, 40, 160, 160, 160]])
+    func aPlanChecksEachRefusedKindOfMoveOnce(diskSizes: [Int]) throws {
+        let policy = try AllocationPolicy(DatasetCluster.redundancy("4+2"))
+        let layout = try #require(policy.erasure).layout(shardByteCount: Self.shardByteCount)
+        var cluster = try Self.cluster(diskSizes: diskSizes.map { $0 * layout.fileByteCount })
+        try cluster.add("root", (0..<35).map { "s\($0)" }, as: "4+2")
+        if diskSizes.count == 3 {
+            try cluster.attach("c3.", to: "c", capacity: 400 * layout.fileByteCount)
+        }
+
+        var planner = BalancePlanner(cluster.state, among: cluster.state.holders)
+        var moveCount = 0
+        while planner.nextMove() != nil { moveCount += 1 }
+
+        #expect(planner.ruleCheckCount > moveCount)
+        #expect(planner.ruleCheckCount <= moveCount + 4)
+    }
+
     @Test func activatingSharesMovesNothing() throws {
         var cluster = try Self.cluster(diskSizes: [1, 1, 1, 4, 4].map { $0 << 20 }, version: 7)
         try cluster.add("root", (0..<40).map { "s\($0)" }, as: "4+2")
