@@ -9,7 +9,7 @@ import sys
 import tempfile
 import unittest
 
-SCRIPT = pathlib.Path(__file__).resolve().parents[2] / 'Scripts/swift-precompiled'
+SCRIPT = pathlib.Path(__file__).resolve().parents[3] / 'Scripts/swift-precompiled'
 FALLBACK = 'building without them'
 
 
