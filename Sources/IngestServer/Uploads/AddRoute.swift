@@ -175,7 +175,12 @@ struct AddRoute: Sendable {
             }
             try state.checkEarlierResult(of: id)
             if call.hasAddPath, let edit = state.editDocument(of: id) {
-                return try JSONBody.encode(AddSummary(edit, owner: token?.owner, in: state)) + [10]
+                var summary = try AddSummary(edit, owner: token?.owner, in: state)
+                let notice =
+                    "this is the result of an earlier request with the same Idempotency-Key; "
+                    + "the body was ignored, so use a new key for new content"
+                summary.warning = summary.warning.map { "\(notice); \($0)" } ?? notice
+                return try JSONBody.encode(summary) + [10]
             }
             return AddedOutput.line(
                 ofCompleted: root, dataset: state.addedVersion(of: id),

@@ -2328,7 +2328,7 @@ components:
         next: {type: string}
     AddSummary:
       type: object
-      description: The response to a repeated request with an Idempotency-Key has no counts.
+      description: The response to a repeated request with an Idempotency-Key has a warning, and no counts.
       required: [dataset, changed]
       properties:
         dataset: {type: string}

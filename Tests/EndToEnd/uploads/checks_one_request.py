@@ -103,6 +103,10 @@ def the_examples_of_the_streaming_guide_upload_their_input(bench):
                 shell.run(f'export API=$INGEST_API DUMP_STATUS={status}\n{job}\ntrue', interpreter=['bash'])
                 versions = daemon.api.get_lines('/catalog/backups/versions')
                 expect(len(versions) == count + growth, 'after status %d, %s leaves %s', status, job, versions)
+            for status, name in (1, 'truncated.sql'), (0, 'complete.sql'):
+                dated = job.replace('db.sql', name)
+                shell.run(f'export API=$INGEST_API DUMP_STATUS={status}\n{dated}\ntrue', interpreter=['bash'])
+            expect('truncated' not in shell.run('ingest-cli ls backups'), '%s commits the file of a failed run', job)
         programs = ('python', 'up.py', python), ('js', 'up.mjs', 'node'), ('java', 'Up.java', 'java')
         for language, file, program in programs:
             code, = examples(GUIDE, 'From a program', [language])
@@ -205,8 +209,17 @@ def a_put_to_a_version_creates_no_dataset(bench):
         expect(len(daemon.api.get_lines('/catalog')) == 2, 'a dataset hides a version')
 
 
+def a_reused_idempotency_key_gets_a_warning(bench):
+    with bench.daemon() as daemon:
+        first, second = (
+            daemon.api.request('PUT', '/add/set/f', [('Idempotency-Key', 'key')], body).json for body in (b'1', b'2'))
+        expect('warning' not in first and first['root'] == second['root'], 'the responses are %s and %s', first, second)
+        expect('body was ignored' in second.get('warning', ''), 'the repetition gets %s', second)
+
+
 CHECKS = [
     common_http_clients_store_the_root_of_put, common_http_clients_upload_through_nginx,
     the_examples_of_the_streaming_guide_upload_their_input, every_listener_ignores_upgrade_offers_and_closes_tunnels,
     a_put_that_is_cut_or_stalls_stores_nothing, progress_lines_continue_while_the_body_pauses,
-    a_declared_checksum_is_verified, a_form_with_a_text_field_is_refused, a_put_to_a_version_creates_no_dataset]
+    a_declared_checksum_is_verified, a_form_with_a_text_field_is_refused, a_put_to_a_version_creates_no_dataset,
+    a_reused_idempotency_key_gets_a_warning]
