@@ -104,14 +104,23 @@ struct RebalanceCommand: AsyncParsableCommand {
             case 0: "nothing to move"
             case BalanceDocument.moveLimit...:
                 "the first \(plan.moves.count) moves, of \(Self.text(total))"
+            case 1 where Console.shared.outputIsTerminal: "1 move of \(Self.text(total))"
             default: "\(plan.moves.count) moves of \(Self.text(total))"
             }
         let state =
             plan.isOn
             ? "rebalancing is on (stop it with --pause)"
             : "rebalancing is off (start it with --apply)"
-        try Console.shared.printLine(
-            "\(what), lower bound \(Self.text(plan.leastBytes)); \(state)")
+        guard Console.shared.outputIsTerminal else {
+            return try Console.shared.printLine(
+                "\(what), lower bound \(Self.text(plan.leastBytes)); \(state)")
+        }
+        try Console.shared.printLine("\(what); \(state)")
+        if plan.moves.isEmpty, plan.leastBytes > 0 {
+            try Console.shared.printLine(
+                "The disks stay uneven, because no shard file can move to an emptier one now.")
+            try Console.shared.printLine("`ingest-cli capacity` shows what limits the cluster.")
+        }
     }
 
     private static func text(_ byteCount: UInt64) -> String {

@@ -126,7 +126,7 @@ struct MirrorCommand: AsyncParsableCommand {
     }
 
     private func storage() throws -> AddParameters {
-        let size = try shardSize.map { try FlagValue.size($0, flag: "--shard-size") }
+        let size = try shardSize.map { try FlagValue.shardSize($0) }
         let items =
             [
                 QueryItem(name: "replication-min", value: rmin?.description),

@@ -183,7 +183,7 @@ struct StorageFlags: ParsableArguments {
     @OptionGroup var compression: CompressionFlag
 
     func queryItems() throws -> [QueryItem] {
-        let shardByteCount = try shardSize.map { try FlagValue.size($0, flag: "--shard-size") }
+        let shardByteCount = try shardSize.map { try FlagValue.shardSize($0) }
         return [QueryItem](given: [
             ("shard-size", shardByteCount.map(String.init)),
             ("replication-min", replicas.minimum.map(String.init)),

@@ -83,7 +83,7 @@ struct DatasetCommand: AsyncParsableCommand {
 
         func changes() throws -> [QueryItem] {
             let shardByteCount = try shardSize.map {
-                try FlagValue.size($0, flag: "--shard-size", allowsZero: false)
+                try FlagValue.shardSize($0, allowsZero: false)
             }
             let own = [QueryItem](nonEmpty: [
                 "shard-size": shardByteCount?.description, "retention": noRetention ? "off" : nil,

@@ -22,6 +22,7 @@ final class Console: Sendable {
     private static let bufferByteCount = 64 << 10
 
     private struct State {
+        var warnings: Set<String> = []
         var pending: [UInt8] = []
         /// A progress bar stands on the current line of the terminal.
         var showsBar = false
@@ -76,6 +77,11 @@ final class Console: Sendable {
     static func notify(_ text: String) { shared.printError("ingest-cli: \(text)") }
 
     func warn(_ text: String) { printError("ingest-cli: warning: \(text)") }
+
+    /// For a flag that is evaluated several times.
+    func warnOnce(_ text: String) {
+        if state.withLock({ $0.warnings.insert(text).inserted }) { warn(text) }
+    }
 
     /// Prints a message. It is always escaped, because logs are read on terminals too.
     func printError(_ text: String, isMultiline: Bool = false) {

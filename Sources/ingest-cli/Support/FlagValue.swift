@@ -11,6 +11,17 @@ enum FlagValue {
         return byteCount
     }
 
+    /// Warns of a small number without a unit, which is valid but rarely means bytes.
+    static func shardSize(_ text: String, allowsZero: Bool = true) throws -> Int {
+        let byteCount = try size(text, flag: "--shard-size", allowsZero: allowsZero)
+        if (1...4096).contains(byteCount), text.allSatisfy(\.isNumber) {
+            Console.shared.warnOnce(
+                "--shard-size \(text) means \(text) bytes, and larger blocks are refused; "
+                    + "for mebibytes, write \(text)MiB")
+        }
+        return byteCount
+    }
+
     /// Bytes per second: a size with an optional `/s`.
     static func rate(_ text: String, flag: String) throws -> Int {
         let amount = text.hasSuffix("/s") ? String(text.dropLast(2)) : text

@@ -71,6 +71,10 @@ struct ServiceOptions: ParsableArguments {
     func configurations(addresses: String, tokenFile: RawArgument?, caFile: RawArgument?) throws
         -> [ServiceConfiguration]
     {
+        if addresses.hasSuffix("/ui") || addresses.hasSuffix("/ui/") {
+            Console.shared.warnOnce(
+                "the service's address ends in /ui, which is the web UI; omit that part")
+        }
         let all = try ServiceConfiguration.all(in: addresses)
         // Either file can be a pipe, so each is read once.
         let caPath = caFile ?? self.caFile ?? Self.path(inVariable: "INGEST_CA_FILE")

@@ -4,7 +4,7 @@ import os
 import subprocess
 
 from cli.checks_client import run_on_terminal
-from client import LOCAL, VERIFICATION_FAILED, Client
+from client import LOCAL, REFUSED, VERIFICATION_FAILED, Client
 from cluster import Cluster
 from daemon import expect
 from forms import random_bytes
@@ -108,6 +108,17 @@ def an_unknown_command_gets_the_nearest_one(bench):
             expect("did you mean 'ingest-cli add'" in said, 'after %r, it prints %r', options, said)
 
 
+def a_shard_size_without_a_unit_and_the_address_of_the_web_ui_get_warnings(bench):
+    file = write(bench, 'a')
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        for size, count in ('500', 1), ('500MiB', 0), ('104857600', 0):
+            said = client.run('add', '--name', 'set', '--shard-size', size, file)[1]
+            expect(said.count('for mebibytes, write') == count, '--shard-size %s gets %r', size, said)
+        said = client.run('dataset', 'ls', address=f'{daemon.api.url}/ui/', status=REFUSED)[1]
+        expect(said.count('which is the web UI; omit that part') == 1, 'it prints %r', said)
+
+
 def commands_accept_dataset_names(bench):
     tree = write(bench, 'tree/a').parent
     with bench.daemon() as daemon:
@@ -196,4 +207,5 @@ CHECKS = [
     pipes_given_as_paths_are_read, paths_need_not_be_utf8, all_unreadable_files_are_listed_before_any_upload,
     commands_accept_dataset_names, receipts_survive_editors_but_not_edits, get_exports_a_verified_car,
     control_characters_never_reach_a_terminal, add_warns_about_a_single_replica_in_a_cluster,
-    a_pattern_that_repeats_the_source_gets_a_warning, an_unknown_command_gets_the_nearest_one]
+    a_pattern_that_repeats_the_source_gets_a_warning, an_unknown_command_gets_the_nearest_one,
+    a_shard_size_without_a_unit_and_the_address_of_the_web_ui_get_warnings]
