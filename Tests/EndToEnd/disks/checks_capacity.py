@@ -12,6 +12,8 @@ from cluster_version import expect_newest_version
 from daemon import eventually, expect
 from disks.servers import Servers, server
 from forms import random_bytes
+from imports.sources import Importer
+from imports.sources import settings as import_settings
 
 
 def on_terminal(client, *words, status=DONE):
@@ -102,6 +104,22 @@ def a_full_server_is_foreseen_and_shown_in_every_view(bench):
 
 
 @mark('ci')
+def an_import_warns_of_a_weaker_placement_while_it_runs(bench):
+    share = source(bench, 'share', 24 * MIB)
+    settings = {'INGESTD_CLUSTER_SHARD_SIZE': '4MiB', **import_settings(bench, 'http://127.0.0.1:1', f'file://{share}/')}
+    sizes = [4 * MIB, 256 * MIB, 256 * MIB]
+    with Servers(bench, peers=3, disks=2, erasure='2+1', capacities=sizes, environment=settings) as cluster:
+        client = Importer(bench, cluster.peers[1])
+        # At this rate, the job cannot end before it is cancelled.
+        command = client.start('import', '--no-progress', '--rate', '10KB', f'file://{share}/', 'set')
+        warning = next((line for line in command.process.stderr if b'warning' in line), b'').decode()
+        expect_words(warning, 'of these 24 MiB can survive 1 server', 'may survive 1 disk, but no server')
+        (job,) = map(json.loads, client.run('imports', 'ls', '--enc', 'json')[0].splitlines())
+        client.run('imports', 'cancel', job['id'])
+        command.end(REFUSED)
+
+
+@mark('ci')
 def a_growing_shard_leaves_a_disk_that_is_too_small(bench):
     """The length of a pipe is unknown, so its shard begins with a small reservation."""
     sizes = [7 * MIB, 256 * MIB, 256 * MIB]
@@ -160,6 +178,7 @@ def capacity_plans_servers_that_do_not_exist_yet(bench):
 CHECKS = [
     unequal_servers_store_what_capacity_reports,
     a_full_server_is_foreseen_and_shown_in_every_view,
+    an_import_warns_of_a_weaker_placement_while_it_runs,
     a_growing_shard_leaves_a_disk_that_is_too_small,
     an_add_in_streams_that_just_fits_keeps_its_protection,
     small_disks_and_an_outage_are_named_with_what_fits,
