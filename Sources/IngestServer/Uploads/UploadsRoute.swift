@@ -299,6 +299,10 @@ struct UploadsRoute: Sendable {
     ) async throws -> Response {
         let (request, context) = (call.request, call.context)
         let (dialect, id) = (try UploadDialect(request), try Self.id(call.argument))
+        // An upload that arrives in the state after the routing below would not be forwarded.
+        if !call.isForwarded, try await maker.record(of: id) == nil {
+            _ = await maker.peer.driver.catchUp(within: .seconds(2))
+        }
         try await checkControl(of: id, by: call.token)
         // The sender knows the upload, so a peer that has taken its coordinator's address, or has
         // not loaded its state yet, must not report it as missing.
