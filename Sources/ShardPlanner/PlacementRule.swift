@@ -50,26 +50,29 @@ package struct PlacementRule: Sendable {
     private let demands: [PlacementDemand]
     private let members: [Site]
     private let failureDomain: FailureDomain
+    private let exchangesFragments: Bool
 
     /// - Parameters:
     ///   - files: The intact files that count.
     ///   - scheme: `nil` for replicas.
     ///   - members: The peers that may hold files in the long run, even if down or full now.
+    ///   - exchangesFragments: Whether cores use `FragmentExchange`, which cluster version 8 adds.
     package init(
         files: [File], scheme: ErasureScheme?, demands: [PlacementDemand], members: [Site],
-        failureDomain: FailureDomain = .host
+        failureDomain: FailureDomain = .host, exchangesFragments: Bool = true
     ) {
         self.files = files.sorted { $0.site.peer < $1.site.peer }
         self.scheme = scheme
         self.demands = demands
         self.members = members
         self.failureDomain = failureDomain
+        self.exchangesFragments = exchangesFragments
     }
 
     package func adding(_ file: File) -> PlacementRule {
         PlacementRule(
             files: files + [file], scheme: scheme, demands: demands, members: members,
-            failureDomain: failureDomain)
+            failureDomain: failureDomain, exchangesFragments: exchangesFragments)
     }
 
     // MARK: - Adding
@@ -189,7 +192,7 @@ package struct PlacementRule: Sendable {
     private func core(of files: [File], for demand: PlacementDemand) -> [File] {
         var core = files.filter { demand.allows($0.site) }
         core.sort { $0.site.peer < $1.site.peer }
-        let quota = quota(of: demand)
+        let (allowed, quota) = (core, quota(of: demand))
         while core.count > quota {
             let sites = core.map(\.site)
             let excess = core.indices.filter { index in
@@ -201,7 +204,9 @@ package struct PlacementRule: Sendable {
             guard let worst else { break }
             core.remove(at: worst)
         }
-        return core
+        // Removing the most crowded file is exact for replicas, and for one duplicate fragment.
+        guard exchangesFragments, scheme != nil, allowed.count > core.count + 1 else { return core }
+        return FragmentExchange(files: allowed).cheapest(from: core)
     }
 
     private func isMissing(_ number: Int, from core: [File], for demand: PlacementDemand) -> Bool {

@@ -99,7 +99,7 @@ extension PinsetState {
         return PlacementRule(
             files: files, scheme: coding?.scheme, demands: demands(on: shard),
             members: placements.sites.filter { peers[$0.peer]?.isDraining == false },
-            failureDomain: failureDomain)
+            failureDomain: failureDomain, exchangesFragments: clusterVersion >= 8)
     }
 }
 
