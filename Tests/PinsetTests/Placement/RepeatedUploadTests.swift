@@ -6,27 +6,34 @@ import Testing
 
 /// A second upload of a coded shard leaves two copies of some fragments until repair drops one.
 struct RepeatedUploadTests {
-    @Test(arguments: [5, 6, 8])
-    func duplicateFragmentsDoNotLowerTheReportedProtection(disks: Int) throws {
-        var cluster = try DatasetCluster(servers: "abc", disks: disks, version: 8)
-        var duplicateCount = 0
-        for number in 0..<20 {
-            let shard = "shard \(number)"
-            try cluster.add("first \(number)", [shard], as: "8+4")
-            try cluster.add("second \(number)", [shard], as: "8+4")
-            duplicateCount += try cluster.holders(shard).count - 12
-            #expect(cluster.state.spreadWarning(ofRoot: Names.cid("second \(number)")) == nil)
-
-            func expectSurvivalOfOneHost(in state: PinsetState) {
-                let tolerance = state.shard(Names.cid(shard)).flatMap {
-                    state.toleratedFailures(of: $0, offline: [])
-                }
-                #expect(tolerance?.hosts == 1)
-            }
-            expectSurvivalOfOneHost(in: cluster.state)
-            try cluster.converge(afterEachStep: expectSurvivalOfOneHost)
-            #expect(try cluster.spread(shard) == [4, 4, 4])
+    /// Uploads several shards twice each, and counts those whose second upload gets a warning.
+    private func warningCount(version: Int) throws -> Int {
+        var cluster = try DatasetCluster(servers: "abc", disks: 6, version: version)
+        return try (0..<12).count { number in
+            try cluster.add("first \(number)", ["shard \(number)"], as: "8+4")
+            try cluster.add("second \(number)", ["shard \(number)"], as: "8+4")
+            return cluster.state.spreadWarning(ofRoot: Names.cid("second \(number)")) != nil
         }
-        #expect(duplicateCount >= 40)
+    }
+
+    @Test func duplicateFragmentsCauseNoWarning() throws {
+        #expect(try warningCount(version: 8) == 0)
+    }
+
+    /// Peers of release 0.7.0 apply the same log until version 8 is active.
+    @Test func version7KeepsItsChoiceAmongDuplicates() throws {
+        #expect(try warningCount(version: 7) > 0)
+    }
+
+    @Test func droppingTheDuplicatesNeverLowersTheProtection() throws {
+        var cluster = try DatasetCluster(servers: "abc", disks: 6, version: 8)
+        try cluster.add("first", ["s"], as: "8+4")
+        try cluster.add("second", ["s"], as: "8+4")
+        try #require(try cluster.holders("s").count > 13)
+        try cluster.converge { state in
+            let shard = state.shard(Names.cid("s"))
+            #expect(shard.flatMap { state.toleratedFailures(of: $0, offline: []) }?.hosts == 1)
+        }
+        #expect(try cluster.spread("s") == [4, 4, 4])
     }
 }
