@@ -1,7 +1,7 @@
 """The cluster version that the build under test activates."""
 from cluster import expect_in_time
 
-NEWEST_VERSION = 8
+NEWEST_VERSION = 9
 
 
 def active_version(daemon):

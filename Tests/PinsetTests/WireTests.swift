@@ -72,11 +72,11 @@ struct WireTests {
 
     @Test func newerFormatsAreRefusedByName() throws {
         var bytes = Command.unpin(Names.cid("r")).encoded
-        bytes[1] = 9
+        bytes[1] = 10
         let error = #expect(throws: WireError.self) { try Command(decoding: bytes) }
         #expect(
             error?.description
-                == "command has format version 9, this program reads up to 8; upgrade this peer")
+                == "command has format version 10, this program reads up to 9; upgrade this peer")
 
         let lines = snapshot(WireSamples.state)
         let head = Array(#"{"format":"ingestd-state","version":2}"#.utf8)
@@ -92,12 +92,12 @@ struct WireTests {
                 }
                 let changed = entries.map { entry in
                     entry.key == Array(field.utf8)
-                        ? CBOR.Entry(entry.key, .unsigned(9)) : entry
+                        ? CBOR.Entry(entry.key, .unsigned(10)) : entry
                 }
                 return StateRow(table: .header, key: row.key, value: CBOR.map(changed).encoded)
             }
-            let newest: UInt64 = field == "format" ? 8 : 5
-            #expect(throws: WireError.newerVersion(what: what, found: 9, newest: newest)) {
+            let newest: UInt64 = field == "format" ? 9 : 5
+            #expect(throws: WireError.newerVersion(what: what, found: 10, newest: newest)) {
                 try PinsetState(rows: newer)
             }
         }

@@ -36,7 +36,7 @@ RELEASES_WITHOUT_DISKS = [release for release, version in RELEASES.items() if ve
 RELEASES_WITH_DISKS = [release for release in RELEASES if release not in RELEASES_WITHOUT_DISKS]
 # The formats of the root records at each cluster version. Format 5 describes a layer or a write to a draft, and
 # format 6 a root with many claims or one of those.
-RECORD_FORMATS = {1: {2}, 2: {3}, 3: {4, 5}} | dict.fromkeys((4, 5, 6, 7, 8), {4, 5, 6})
+RECORD_FORMATS = {1: {2}, 2: {3}, 3: {4, 5}} | dict.fromkeys((4, 5, 6, 7, 8, 9), {4, 5, 6})
 
 
 def record_formats(daemons):
