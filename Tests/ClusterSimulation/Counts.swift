@@ -23,7 +23,7 @@ struct Counts: CustomStringConvertible {
         case election, voterStep, join, removedPeer, returnedPeer, lostPeer, foundPeer, lostEtcd
         case freedPeer
         case offlineDisk, emptiedDisk, addedDisk, retiredDisk, removedDisk, mergedPeer
-        case codedWithServerDown, batchedLosses
+        case codedWithServerDown, batchedLosses, fullServer, releasedProtection
     }
 
     private var values: [Kind: Int] = [:]

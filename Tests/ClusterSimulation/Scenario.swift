@@ -21,8 +21,10 @@ struct Scenario {
     let usesLayers: Bool
     /// Below `peerCount`, some hosts have two peers.
     let hostCount: Int
-    /// 0 for no zone labels.
-    let zoneCount: Int
+    /// By host.
+    private let zones: [String?]
+    /// Three small servers gain larger ones in uneven zones, while maintenance overlaps outages.
+    let isGrowing: Bool
     /// Peers restart with other labels.
     let changesLabels: Bool
     let usesAllocations: Bool
@@ -41,29 +43,34 @@ struct Scenario {
     var usesDisks: Bool { !diskCounts.isEmpty }
 
     init(
-        sharingRoots: Bool, editing: Bool, layering: Bool, withDisks: Bool,
+        sharingRoots: Bool, editing: Bool, layering: Bool, withDisks: Bool, growing: Bool,
         using random: inout SeededGenerator
     ) {
+        isGrowing = growing
         usesDrafts = editing
         usesLayers = layering
         sharesRoots = sharingRoots
         func draw(_ count: Int) -> Int { Int.random(in: 0..<count, using: &random) }
         let (peers, changes, bases) = (
-            withDisks ? 3 + draw(3) : 4 + draw(3), draw(2) == 0, draw(2) == 0
+            growing ? 4 + draw(2) : withDisks ? 3 + draw(3) : 4 + draw(3),
+            draw(2) == 0 && !growing, draw(2) == 0
         )
         peerCount = peers
         hasOperator = changes
         usesBases = bases || layering
-        let hosts = max(3, peers - draw(3))
+        let hosts = growing ? peers : max(3, peers - draw(3))
         hostCount = hosts
-        zoneCount = [0, 2, 3, 3][draw(4)]
-        changesLabels = draw(4) == 0
-        usesAllocations = draw(3) == 0
-        isBalancing = draw(3) == 0
-        disksRot = !changes && draw(3) > 0
-        calm = [layering ? 8 : 1, 3, 3, 8, 8][draw(5)]
-        capacityFactor = draw(3) == 0 ? 1 : 4
-        upgradeTime = draw(4) == 0 && !layering ? draw(withDisks ? 20_000 : 80_000) : 0
+        let zoneCount = [0, 2, 3, 3][draw(4)]
+        // Host 4 has no zone label, like a peer that an operator forgot.
+        let evenZones = (0..<peers).map { zoneCount == 0 || $0 == 4 ? nil : "z\($0 % zoneCount)" }
+        zones = growing && zoneCount > 0 ? ["z0", "z1", "z2", "z0", "z0"] : evenZones
+        changesLabels = draw(4) == 0 && !growing
+        usesAllocations = draw(3) == 0 && !growing
+        isBalancing = draw(3) == 0 || growing
+        disksRot = !changes && !growing && draw(3) > 0
+        calm = growing ? 8 : [layering ? 8 : 1, 3, 3, 8, 8][draw(5)]
+        capacityFactor = draw(3) == 0 || growing ? 1 : 4
+        upgradeTime = draw(4) == 0 && !layering && !growing ? draw(withDisks ? 20_000 : 80_000) : 0
         let contents = (0...draw(3)).flatMap { family in
             (0..<(bases ? 3 : 1)).map { Dataset(family: family, version: $0) }
         }
@@ -79,9 +86,15 @@ struct Scenario {
             }
         }
         // A peer without disks may be merged into another.
-        diskCounts = withDisks ? (0..<peers).map { $0 >= 3 && draw(2) == 0 ? 0 : 2 + draw(3) } : []
-        failureDomain = withDisks && draw(5) > 0 ? .disk : nil
-        if failureDomain == .disk {
+        let counts = (0..<(withDisks ? peers : 0)).map { $0 >= 3 && draw(2) == 0 ? 0 : 2 + draw(3) }
+        diskCounts = growing ? counts.map { max(3, $0) } : counts
+        failureDomain = growing || withDisks && draw(5) > 0 ? .disk : nil
+        if growing {
+            choices = [
+                Self.erasure(4, 2), Self.erasure(4, 2),
+                [.replicas(min: 2, max: 2), Self.erasure(5, 3), Self.erasure(6, 3)][draw(3)],
+            ]
+        } else if failureDomain == .disk {
             choices = [
                 .replicas(min: 2, max: 2 + draw(2)), Self.erasure(4, 2, missing: draw(2)),
                 [Self.erasure(2, 1), Self.erasure(2, 2), Self.erasure(3, 2, missing: 1)][draw(3)],
@@ -91,10 +104,9 @@ struct Scenario {
         redundancies = layering && draw(3) == 0 ? [.replicas(min: 1, max: 1)] : choices
     }
 
-    /// One host has no zone label, like a peer that an operator forgot.
-    func zone(ofHost host: Int) -> String? {
-        zoneCount == 0 || host == 4 ? nil : "z\(host % zoneCount)"
-    }
+    func zone(ofHost host: Int) -> String? { zones[host] }
+
+    func isAddedLater(_ machine: Int) -> Bool { isGrowing && machine >= 3 }
 
     private static func erasure(_ data: Int, _ parity: Int, missing: Int = 0) -> Redundancy {
         do {

@@ -82,6 +82,7 @@ extension World {
                 unrest.append("shard \(cid) lacks redundancy")
             }
             if !hasOnlyWantedForm(shard) { unrest.append("shard \(cid) is not converted") }
+            if hasDuplicates(shard) { unrest.append("shard \(cid) keeps a surplus file") }
             for coding in shard.codings {
                 let holders = coding.fragments.flatMap { intactHolders(of: $0) }
                 let count = domainCount(of: holders.compactMap { truth.peer($0.id) })
@@ -100,6 +101,12 @@ extension World {
             }
         }
         return unrest
+    }
+
+    /// Users with different allocations can each need their own files.
+    private func hasDuplicates(_ shard: ShardRecord) -> Bool {
+        !scenario.usesAllocations
+            && truth.files(of: shard).contains { $0.copies.count > $0.redundancy.targetStrength }
     }
 
     func hasOnlyWantedForm(_ shard: ShardRecord) -> Bool {

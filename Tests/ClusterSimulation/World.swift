@@ -63,8 +63,9 @@ final class World {
     var errands: Set<Int> = []
     /// Disks that an operator is about to remove.
     var diskErrands: Set<PeerID> = []
-    /// The result of `bestTolerance` for each problem that has occurred.
-    var bestTolerances: [SpreadProblem: Tolerance] = [:]
+    /// The result of `possibleSurvivals` for each problem that has occurred.
+    var survivals: [SpreadProblem: [Survival]] = [:]
+    private lazy var weakening = WeakeningOracle(in: self)
     var removalCount = 0
     /// Steps of voters that are on their way: who is lost meanwhile may be one too many.
     var voterStepCount = 0
@@ -88,7 +89,7 @@ final class World {
         let scenario = Scenario(
             sharingRoots: !seed.isMultiple(of: 2), editing: seed.isMultiple(of: 4),
             layering: seed.isMultiple(of: 5), withDisks: seed % 9 >= 6,
-            using: &generator)
+            growing: [7, 16, 17].contains(seed % 18), using: &generator)
         self.scenario = scenario
         random = generator
         hosts = (0..<scenario.peerCount).map { $0 % scenario.hostCount }
@@ -107,7 +108,8 @@ final class World {
             let latest =
                 scenario.hasOperator
                 ? [0, 3000, 5000].dropFirst(peer.number).first ?? 25_000 : 3000
-            after(random(0...latest), "power on") { peer.start() }
+            let time = scenario.isAddedLater(peer.machine) ? 25_000...60_000 : 0...latest
+            after(random(time), "power on") { peer.start() }
         }
         voters.beat()
         for client in clients { after(random(500...3000), "client") { client.begin() } }
@@ -118,6 +120,9 @@ final class World {
         if scenario.hasOperator { after(15_000, "operator") { [unowned self] in self.operate() } }
         if scenario.usesDisks {
             after(12_000, "disk fault") { [unowned self] in self.provokeDiskFault() }
+        }
+        if scenario.isGrowing {
+            after(20_000, "maintenance") { [unowned self] in self.provokeMaintenance() }
         }
         after(Self.faultyTime, "heal") { [unowned self] in self.heal() }
         while findings.isEmpty, let event = queue.next() {
@@ -235,6 +240,7 @@ final class World {
         let (before, earlierClaims, seal) = (truth.holders, claims, pendingSeal(by: proposed))
         let memberCount = truth.members.count
         let applied = mistake?.alter(proposed, in: truth) ?? proposed
+        weakening.prepare(for: proposed)
         let (outcome, effects) = truth.apply(applied, requestID: id, logTime: time, logIndex: index)
         trace.add(id, at: index, isRefused: outcome.refusal != nil)
         if isTraced { print("\(now) log \(index) \(proposed) -> \(outcome)") }
@@ -242,8 +248,9 @@ final class World {
         let command = lastStep(of: proposed)
         checkClaims(after: command, isRefused: outcome.refusal != nil, since: earlierClaims)
         if scenario.usesDrafts { edits.check(after: outcome.refusal == nil ? command : nil) }
+        let changes = ChangeSet(effects)
+        weakening.check(after: proposed, changing: changes.shards)
         if outcome.refusal == nil {
-            let changes = ChangeSet(effects)
             if scenario.usesDrafts { policies.check(after: command, changing: changes.shards) }
             if let acceptsLoss = command.acceptsLoss {
                 // An index does not keep a peer in the cluster, because it is rebuilt from the data.
@@ -324,7 +331,7 @@ final class World {
         let diskCount = scenario.diskCounts.dropFirst(machine).first ?? 0
         let peer = SimulatedPeer(
             peers.count, on: machine, storesShards: diskCount == 0,
-            capacityByteCount: randomCapacity(),
+            capacityByteCount: randomCapacity(on: machine),
             clockSkew: random(0...SimulatedPeer.maximumClockSkew), in: self)
         peers.append(peer)
         holdersByID[peer.id] = peer.directory
@@ -337,13 +344,14 @@ final class World {
         // Peers have the numbers below 64.
         let disk = SimulatedHolder(
             63 + diskCount, name: "disk \(diskCount)", of: peer,
-            capacityByteCount: isFaulty ? randomCapacity() : Self.ampleByteCount)
+            capacityByteCount: isFaulty ? randomCapacity(on: peer.machine) : Self.ampleByteCount)
         holdersByID[disk.id] = disk
         peer.disks.append(disk)
     }
 
-    private func randomCapacity() -> Int {
-        random(12...90) * scenario.capacityFactor * Block.fullByteCount
+    private func randomCapacity(on machine: Int) -> Int {
+        let factor = scenario.isAddedLater(machine) ? 8 : scenario.capacityFactor
+        return random(12...90) * factor * Block.fullByteCount
     }
 
     // MARK: The end of faults

@@ -46,7 +46,7 @@ extension World {
     }
 
     /// Lasts longer than the lease and the grace period.
-    private func stopHost(of peer: SimulatedPeer) {
+    func stopHost(of peer: SimulatedPeer) {
         guard presentPeers.allSatisfy(\.isRunning) else { return }
         for other in presentPeers where hosts[other.machine] == hosts[peer.machine] {
             crash(other, pause: random(20_000...40_000))
@@ -71,7 +71,7 @@ extension World {
 
     // MARK: Removal
 
-    private func retire(_ disk: SimulatedHolder, isDead: Bool) {
+    func retire(_ disk: SimulatedHolder, isDead: Bool) {
         guard counts[.retiredDisk] < Self.diskChangeLimit, truth.peer(disk.id)?.disk != nil,
             diskErrands.insert(disk.id).inserted
         else { return }
