@@ -21,7 +21,7 @@ def files(*patterns):
 
 
 def pages():
-    return files('*.md', 'docs/**/*.md', 'rfcs/*.md', 'benchmarks/*.md')
+    return files('*.md', 'docs/**/*.md', 'rfcs/*.md', 'benchmarks/*.md', 'Tests/*.md')
 
 
 def examples(page, section=None, languages=('sh',)):
