@@ -94,7 +94,7 @@ class PublishTests(unittest.TestCase):
         return result.stderr
 
     def pages(self, checkout):
-        return [(checkout / name).read_text() for name in ('benchmarks/README.md', 'README.md')]
+        return [(checkout / name).read_text() for name in ('benchmarks/results.md', 'benchmarks/README.md', 'README.md')]
 
     def test_the_committed_summaries_match_the_results(self):
         self.publish('--summarize')
@@ -107,10 +107,13 @@ class PublishTests(unittest.TestCase):
         (self.checkout / 'benchmarks/small-reads').write_text(
             f"#!/bin/sh\nprintf '%s' '{table.text('', as_json=True)}'\nexit 1\n")
         self.publish('--only', 'small-reads')
-        new, old = self.pages(self.checkout)[0], self.pages(REPOSITORY)[0]
-        self.assertIn('| [Small reads](#small-reads) | 16 KiB files | MinIO | 0.25 |  | abc1234 |', new)
+        (new, overview, _), old = self.pages(self.checkout), self.pages(REPOSITORY)[0]
+        self.assertIn('| [Small reads](results.md#small-reads) | Peak memory of the daemon | 300 MiB | ≤ 256 |',
+                      overview)
+        self.assertNotIn('| 16 KiB files |', overview)
+        self.assertIn('## Small reads\n\n- Commit: abc1234,', new)
         self.assertIn('| Peak memory of the daemon | 300 MiB |  |  | ≤ 256: missed |', new)
-        for section in old.split('\n### ')[1:]:
+        for section in old.split('\n## ')[1:]:
             if not section.startswith('Small reads\n'):
                 self.assertIn(section, new)
 
