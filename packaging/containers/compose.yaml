@@ -1,4 +1,4 @@
-# Three peers on one machine, for evaluation. See docs/operations/containers.md.
+# Three peers on one machine, for evaluation. See EXPERIMENTAL.md.
 name: ingestd
 
 x-peer: &peer

@@ -1,4 +1,4 @@
-# Three peers on three nodes. See docs/operations/containers.md.
+# Three peers on three nodes. See EXPERIMENTAL.md.
 apiVersion: v1
 kind: Service
 metadata:

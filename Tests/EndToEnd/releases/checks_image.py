@@ -157,7 +157,7 @@ def running(image, environments):
 
 
 def expect_one_container_of_the_manual(image):
-    script = manual.examples('docs/operations/containers.md', 'Run one container')[0]
+    script = manual.examples('EXPERIMENTAL.md', 'Run one container')[0]
     run, *others = map(shlex.split, script.replace('\\\n', '').splitlines())
     expect(run[:3] == ['docker', 'run', '--detach'] and run[-1] == IMAGE, 'unexpected command: %s', run)
     options = list(zip(run[3:-1:2], run[4:-1:2], strict=True))
