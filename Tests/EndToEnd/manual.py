@@ -24,16 +24,27 @@ def pages():
     return files('*.md', 'docs/**/*.md', 'rfcs/*.md', 'benchmarks/*.md', 'Tests/*.md')
 
 
-def examples(page, section=None, languages=('sh',)):
-    """The code blocks of a page, or of one of its sections with any subsections."""
+def _blocks(page, section, languages):
     text = (REPOSITORY / page).read_text()
     if section:
         heading = re.search(rf'(?m)^(##+) {re.escape(section)}$', text)
         expect(heading, '%s has no section %s', page, section)
         text = re.split(rf'(?m)^#{{2,{len(heading[1])}}} ', text[heading.end():])[0]
-    blocks = [textwrap.dedent(code) for language, code in CODE_BLOCK.findall(text) if language in languages]
+    blocks = [(language, textwrap.dedent(code)) for language, code in CODE_BLOCK.findall(text) if language in languages]
     expect(blocks, '%s has no examples (section: %s)', page, section)
     return blocks
+
+
+def examples(page, section=None, languages=('sh',)):
+    """The code blocks of a page, or of one of its sections with any subsections."""
+    return [code for _, code in _blocks(page, section, languages)]
+
+
+def commands(page, section=None):
+    """One script of the shell examples and the commands in the transcripts, in the order of the page."""
+    return ''.join(
+        code if language == 'sh' else ''.join(re.findall(r'(?m)^\$ (.*\n)', code))
+        for language, code in _blocks(page, section, ('sh', 'console')))
 
 
 class Shell:

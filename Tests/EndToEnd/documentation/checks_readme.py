@@ -6,7 +6,7 @@ import shlex
 from catalog import mark
 from daemon import expect
 from machines import Namespace
-from manual import Shell, examples
+from manual import Shell, commands, examples
 from packages import install
 from s3_clients import DATA_TOOLS
 
@@ -42,8 +42,8 @@ def the_readme_tour_prints_the_output_it_shows(bench):
         try:
             shell.run(start)
             for transcript in examples('README.md', 'Try it', ['console']):
-                commands = shlex.quote(' && '.join(re.findall(r'(?m)^\$ (.*)', transcript)))
-                output = shell.run(f'TERM=dumb script --quiet --return --command {commands} /dev/null </dev/null')
+                script = shlex.quote(' && '.join(re.findall(r'(?m)^\$ (.*)', transcript)))
+                output = shell.run(f'TERM=dumb script --quiet --return --command {script} /dev/null </dev/null')
                 shown = re.sub(r'(?m)^\$ .*', '', transcript)
                 expect(stable_words(output) == stable_words(shown),
                        'the README shows:\n%s\nbut the output is:\n%s', transcript, output)
@@ -78,7 +78,7 @@ def the_upload_and_download_examples_run(bench):
                 ('guides/uploading', 'ingest-cli'), ('ipfs/compatibility', 'POST /add'), ('guides/reading', None),
                 ('guides/sharing', 'Receipts'),
                 ('guides/pins', 'Find a pin'), ('guides/pins', 'Remove and restore')):
-            shell.run(''.join(examples(f'docs/{page}.md', section)))
+            shell.run(commands(f'docs/{page}.md', section))
         shell.run('diff -r dataset rescued')
         shell.run('diff -r dataset restored; ingest-cli cat archive | cmp - big.tar')
 
