@@ -12,7 +12,7 @@ from cli.checks_resume_client import CountingProxy
 from client import LOCAL, REFUSED, Client
 from daemon import eventually, expect
 from forms import random_bytes
-from manual import Shell, examples
+from manual import Shell, commands
 from proxies import Proxy
 from wire import API
 
@@ -226,7 +226,7 @@ def the_examples_on_versions_and_downloads_run(bench):
     with bench.daemon() as daemon:
         shell = Shell(bench, daemon)
         shell.write_sample_files()
-        shell.run(''.join(examples('docs/guides/versions.md') + examples('docs/guides/reading.md', 'Download')))
+        shell.run(commands('docs/guides/versions.md') + commands('docs/guides/reading.md', 'Download'))
         shell.run("diff -r -x '.*' dataset restored")
 
 
