@@ -9,7 +9,7 @@ from cli.checks_resume_client import MIB, CountingProxy
 from client import LOCAL, REFUSED, Client
 from daemon import expect
 from forms import random_bytes
-from manual import Shell, examples
+from manual import Shell, commands
 
 
 def long_names(numbers):
@@ -200,7 +200,8 @@ def the_examples_on_editing_run(bench):
     with bench.daemon() as daemon:
         shell = Shell(bench, daemon)
         shell.write_sample_files()
-        shell.run(''.join(examples('docs/guides/editing.md')))
+        shell.run(commands('docs/guides/editing.md'))
+        shell.run('ingest-cli put a.txt lab/raw@latest/x; ingest-cli put b.txt lab/raw/y')  # From the help of put.
         output = shell.run('ingest-cli cat photos/a.txt photos/archive/2026/a.txt events/2026/b.txt lab/raw@2/y')
         expect(output.split() == ['a', 'a', 'b', 'b'], 'wrong contents: %s', output)
 
