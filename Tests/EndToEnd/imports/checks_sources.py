@@ -10,7 +10,7 @@ from cluster import Cluster
 from cluster_version import expect_newest_version
 from daemon import expect
 from imports.sources import Importer, Source, expect_fields, minio, settings, web_server
-from manual import Shell, examples
+from manual import Shell, commands
 from s3_clients import listening
 from s3_requests import S3Client, etag_of
 from standing import expects_errors
@@ -155,8 +155,8 @@ def the_import_examples_of_the_guide_run(bench):
             environment=settings(bench, source.url, 's3://b', source.url, share.as_uri())) as daemon:
         expect_newest_version(daemon)
         script = ''.join(
-            block for section in ('Buckets', 'URLs', 'Mounted directories', 'Follow and repeat an import')
-            for block in examples('docs/guides/importing.md', section))
+            commands('docs/guides/importing.md', section)
+            for section in ('Buckets', 'URLs', 'Mounted directories', 'Follow and repeat an import'))
         for shown, actual in (('s3://archive', 's3://b'), ('https://data.example.org/pub', f'{source.url}/b'),
                               ('file:///mnt/share', share.as_uri())):
             script = script.replace(shown, actual)
