@@ -82,5 +82,6 @@ class Shell:
             seq 1000 > dataset/notes.txt
             seq 400000 > 'dataset/2025/50% + more.txt'
             tar -cf big.tar dataset
+            for step in 100 200 300; do seq $step > step$step.pt; done
             echo a > a.txt
             echo b > b.txt''')
