@@ -94,7 +94,8 @@ class PublishTests(unittest.TestCase):
         return result.stderr
 
     def pages(self, checkout):
-        return [(checkout / name).read_text() for name in ('benchmarks/results.md', 'benchmarks/README.md', 'README.md')]
+        names = 'benchmarks/results.md', 'benchmarks/README.md', 'README.md'
+        return [(checkout / name).read_text() for name in names]
 
     def test_the_committed_summaries_match_the_results(self):
         self.publish('--summarize')
