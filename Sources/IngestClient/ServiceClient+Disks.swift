@@ -18,9 +18,37 @@ extension ServiceClient {
         _ = try await call(request(isDraining ? .POST : .DELETE, path))
     }
 
-    /// - Parameter acceptingLoss: Also if the cluster needs its files.
-    package func removeDisk(_ id: String, acceptingLoss: Bool) async throws {
-        let query = acceptingLoss ? [QueryItem(name: "accept-loss", value: "true")] : []
+    /// What the data on a disk survives with and without it; `nil` if the daemon is too old to tell.
+    package func drainOutlook(disk id: String) async throws -> DrainDocument? {
+        try await drainOutlook(at: APIPath.disk(escaped(id)) + "/drain")
+    }
+
+    /// The same for all disks of a peer.
+    package func drainOutlook(peer id: String) async throws -> DrainDocument? {
+        try await drainOutlook(at: APIPath.drain(escaped(id)))
+    }
+
+    private func drainOutlook(at path: String) async throws -> DrainDocument? {
+        do {
+            return try await get(path) as DrainDocument
+        } catch let error as ClientError
+            where error.errorCode == .pathUnknown || error.errorCode == .methodNotAllowed
+        {
+            return nil
+        }
+    }
+
+    static func removalQuery(acceptingLoss: Bool, acceptingWeaker: Bool) -> [QueryItem] {
+        (acceptingLoss ? [QueryItem(name: "accept-loss", value: "true")] : [])
+            + (acceptingWeaker ? [QueryItem(name: "accept-weaker", value: "true")] : [])
+    }
+
+    /// - Parameters:
+    ///   - acceptingLoss: Also if the cluster needs its files.
+    ///   - acceptingWeaker: Also if their copies survive fewer failures than they could.
+    package func removeDisk(_ id: String, acceptingLoss: Bool, acceptingWeaker: Bool) async throws {
+        let query = Self.removalQuery(
+            acceptingLoss: acceptingLoss, acceptingWeaker: acceptingWeaker)
         _ = try await call(request(.DELETE, APIPath.disk(escaped(id)), query))
     }
 }

@@ -71,9 +71,12 @@ package final class ServiceClient: Sendable {
 
     /// Ends a peer's membership.
     ///
-    /// - Parameter acceptingLoss: Also if it holds shards; otherwise that is refused.
-    package func removePeer(_ id: String, acceptingLoss: Bool) async throws {
-        let query = acceptingLoss ? [QueryItem(name: "accept-loss", value: "true")] : []
+    /// - Parameters:
+    ///   - acceptingLoss: Also if it holds shards; otherwise that is refused.
+    ///   - acceptingWeaker: Also if their copies survive fewer failures than they could.
+    package func removePeer(_ id: String, acceptingLoss: Bool, acceptingWeaker: Bool) async throws {
+        let query = Self.removalQuery(
+            acceptingLoss: acceptingLoss, acceptingWeaker: acceptingWeaker)
         _ = try await call(request(.DELETE, APIPath.peer(escaped(id)), query))
     }
 

@@ -13,6 +13,8 @@ extension Command {
     package var requiredVersion: Int {
         switch self {
         case .activateVersion(let version, _): max(2, version)
+        case .forgetPeer(_, _, acceptingWeaker: true), .disk(.remove(_, _, acceptingWeaker: true)):
+            9
         case .lease(.releaseShards): 8
         case .lease(.join(_, let options, _)): max(7, options.request?.requiredVersion ?? 7)
         case .lease(.open(_, let options, _)): max(6, options.request?.requiredVersion ?? 6)
@@ -64,7 +66,7 @@ extension PinsetState {
             migrateShardRowsToVersion4()
             updateSharedShards()
         }
-        updateSpread()
+        updateSites()
         effects.changes.settings = true
         return .done
     }

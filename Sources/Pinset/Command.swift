@@ -15,7 +15,8 @@ package enum Command: Equatable, Sendable {
     case drainPeer(PeerID)
     case undrainPeer(PeerID)
     /// Ends a membership. Refused while the peer holds shards, unless their loss is accepted.
-    case forgetPeer(PeerID, acceptingLoss: Bool)
+    /// `acceptingWeaker` waives only the `ReleaseGuard`.
+    case forgetPeer(PeerID, acceptingLoss: Bool, acceptingWeaker: Bool = false)
 
     /// Suspends the grace period of members or, with `nil`, resumes it.
     case setMaintenance([PeerID], until: LogTime?)

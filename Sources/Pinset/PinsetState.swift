@@ -19,12 +19,15 @@ package struct PinsetState: Sendable {
     package internal(set) var clusterVersion = ClusterVersion.first
     /// The placement rules in force.
     package var rulesVersion: Int {
+        if ranking == .tolerance, failureDomain == .disk {
+            return AllocationRules.sharingHostsByTolerance
+        }
         if clusterVersion >= 8 {
             return failureDomain == .disk
                 ? AllocationRules.sharingHostsWithShares : AllocationRules.withShares
         }
         if failureDomain == .disk { return AllocationRules.sharingHosts }
-        return clusterVersion >= 3 ? AllocationRules.newest : AllocationRules.first
+        return clusterVersion >= 3 ? AllocationRules.hostsFirst : AllocationRules.first
     }
     package internal(set) var modes: Set<ClusterMode> = []
 
@@ -63,7 +66,7 @@ package struct PinsetState: Sendable {
     var stacks: [UploadID: LayerStack] = [:]
     var placements = PlacementIndex()
     /// Of the holders that are not draining.
-    package internal(set) var spread = Spread(countsPeers: false)
+    package internal(set) var spread = Spread(countsPeers: false, ranking: .crowding)
     var pinOverheads = PinOverheads()
     /// Layouts of pinned roots that need an index and have none.
     var unindexedLayouts = SortedSet<UploadID>()
@@ -162,8 +165,9 @@ package struct PinsetState: Sendable {
                 return try expireMaintenance(peer, until: end)
             case .setDemoted(let peer, let isDemoted): return try setDemoted(peer, isDemoted)
             case .setRotation(let peer, let rotation): return try setRotation(peer, rotation)
-            case .forgetPeer(let peer, let acceptingLoss):
-                return try forgetPeer(peer, acceptingLoss: acceptingLoss)
+            case .forgetPeer(let peer, let acceptingLoss, let acceptingWeaker):
+                return try forgetPeer(
+                    peer, acceptingLoss: acceptingLoss, acceptingWeaker: acceptingWeaker)
             case .openUpload(let id, let options): return try openUpload(id, options)
             case .reserveShard(let id, let number, let byteCount):
                 return try reserveShard(id, number: number, byteCount: byteCount)

@@ -6,7 +6,7 @@ package enum AllocationRules {
     /// Compares zones before hosts, which can put two of four replicas on one host without need.
     package static let first = 1
     /// Minimizes `Crowding`.
-    package static let newest = 2
+    package static let hostsFirst = 2
     /// The same in the failure domain `disk`, where the fragments of a shard may share a host.
     /// Among many disks it chooses one of the `DiskSets`.
     package static let sharingHosts = 3
@@ -14,9 +14,15 @@ package enum AllocationRules {
     package static let withShares = 4
     /// Rules 3 within the `Shares`.
     package static let sharingHostsWithShares = 5
+    /// Rules 5 with the best tolerance in place of the least crowding. In the failure domain `host`,
+    /// the two are the same.
+    package static let sharingHostsByTolerance = 6
+
+    /// The highest number that this program knows.
+    package static let newest = sharingHostsByTolerance
 
     package static func failureDomain(of rules: Int) -> FailureDomain {
-        rules == sharingHosts || rules == sharingHostsWithShares ? .disk : .host
+        rules == sharingHosts || rules >= sharingHostsWithShares ? .disk : .host
     }
 }
 
@@ -26,8 +32,9 @@ package enum AllocationRules {
 /// other goes to the host with the fewest copies, then to the zone with the fewest, then to the
 /// peer that is least full with the shard; ties go by rendezvous hash. The order of `peers` does
 /// not matter, and there is no floating point, so all machines decide alike. Fragments follow the
-/// same rules, except that a host gets a second one only in the failure domain `disk`. From rules 4
-/// on, a placement that would strand space gives way to an equally strong one within the `Shares`.
+/// same rules, except that a host gets a second one only in the failure domain `disk`. In rules 6,
+/// that placement gives way to one that survives more zones. From rules 4 on, a placement that would
+/// strand space gives way to an equally strong one within the `Shares`.
 ///
 /// - Parameter peers: Every holder, each once.
 /// - Returns: At least `replicationMin` and at most `replicationMax` peers, kept ones included;
@@ -49,7 +56,7 @@ package func allocate(
 /// - Throws: `tooLittleRoom` or, when there are too few peers, `tooFewPeersWithRoom`.
 package func checkRoom(
     for byteCount: Int, policy: AllocationPolicy, among peers: [PeerCapacity],
-    rulesVersion: Int = AllocationRules.newest
+    rulesVersion: Int
 ) throws(AllocationError) {
     precondition(byteCount >= 1, "an upload of unknown or no length needs no check")
     let anyUpload = UploadID(high: 0, low: 0)

@@ -19,7 +19,7 @@ package struct AllocationRequest: Equatable, Sendable {
     package init(
         upload: UploadID, shardNumber: Int, shardByteCount: Int, policy: AllocationPolicy,
         keeping: [PeerID] = [], excluding: [PeerID] = [], atMilliseconds: UInt64 = 0,
-        rulesVersion: Int = AllocationRules.newest
+        rulesVersion: Int
     ) {
         precondition(shardByteCount >= 1, "a shard has at least one byte")
         self.upload = upload

@@ -151,25 +151,39 @@ struct AllocationRound {
         }
     }
 
-    /// - Parameter spread: The choice of the rules without shares, which stays if it strands nothing.
-    private mutating func applyingShares(to spread: [Int]) -> (Shares?, preferred: [Int]) {
-        guard request.rulesVersion >= AllocationRules.withShares, spread.count > 1 else {
-            return (nil, spread)
+    /// - Parameter even: The least crowded choice, which stays if it is the strongest and strands
+    ///   nothing.
+    private mutating func applyingShares(to even: [Int]) -> (Shares?, preferred: [Int]) {
+        guard request.rulesVersion >= AllocationRules.withShares, even.count > 1 else {
+            return (nil, even)
         }
         let form = ShardForm(
-            scheme: request.policy.erasure, fileCount: spread.count,
+            scheme: request.policy.erasure, fileCount: even.count,
             fileByteCount: request.shardByteCount, in: failureDomain)
-        guard
-            let shares = Shares(form, asStrongAs: spread, among: candidates, in: DomainTree(peers))
-        else { return (nil, spread) }
-        if shares.areMet(by: spread) { return (shares, spread) }
-        let ranked = candidates.map {
-            (fill: fill(of: $0, scale: 1 << 32), weight: weight($0), index: $0)
+        let tree = DomainTree(peers)
+        var spread = even
+        if ranksByTolerance {
+            spread = tree.strengthening(even, of: form, keeping: chosen, over: candidates) {
+                emptiestFirst($0)
+            }
         }
-        guard let added = shares.completing(chosen, from: ranked.sorted(by: <).map(\.index)),
+        guard let shares = Shares(form, asStrongAs: spread, among: candidates, in: tree) else {
+            return (nil, spread)
+        }
+        if shares.areMet(by: spread) { return (shares, spread) }
+        guard let added = shares.completing(chosen, from: emptiestFirst(candidates)),
             isAsStrong(chosen + added, as: spread)
         else { return (nil, spread) }
         return (shares, chosen + added)
+    }
+
+    private var ranksByTolerance: Bool {
+        request.rulesVersion >= AllocationRules.sharingHostsByTolerance
+    }
+
+    private mutating func emptiestFirst(_ indices: [Int]) -> [Int] {
+        indices.map { (fill: fill(of: $0, scale: 1 << 32), weight: weight($0), index: $0) }
+            .sorted(by: <).map(\.index)
     }
 
     private func isAsStrong(_ choice: [Int], as other: [Int]) -> Bool {
@@ -190,7 +204,7 @@ struct AllocationRound {
             UInt64(fill(of: $0, scale: 1 << 32))
         }
         guard let set = sets?.choice(for: rendezvous, within: shares) else { return nil }
-        return shares == nil || isAsStrong(set, as: preferred) ? set : nil
+        return shares == nil && !ranksByTolerance || isAsStrong(set, as: preferred) ? set : nil
     }
 
     private mutating func choose(_ indices: some Sequence<Int>, others verdict: Verdict) {

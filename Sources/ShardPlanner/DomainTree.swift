@@ -80,11 +80,45 @@ struct DomainTree {
         return chosen
     }
 
-    /// The placement that survives the most failures.
-    func spread(_ form: ShardForm, keeping kept: [Int] = [], over candidates: [Int]) -> [Int] {
-        extend(kept, to: form.fileCount, from: candidates) { disk, counts in
+    /// The best placement by a ranking. Ties go to the earlier candidate.
+    func spread(
+        _ form: ShardForm, keeping kept: [Int] = [], over candidates: [Int], by ranking: Ranking
+    ) -> [Int] {
+        let even = extend(kept, to: form.fileCount, from: candidates) { disk, counts in
             form.isOnePerHost && counts[paths[disk].host] > 0 ? nil : 0
         }
+        guard ranking == .tolerance else { return even }
+        return strengthening(even, of: form, keeping: kept, over: candidates)
+    }
+
+    /// A placement that survives more zones than the least crowded one, or else that one.
+    ///
+    /// - Parameter order: Sorts the candidates, the preferred ones first.
+    func strengthening(
+        _ even: [Int], of form: ShardForm, keeping kept: [Int], over candidates: [Int],
+        order: ([Int]) -> [Int] = { $0 }
+    ) -> [Int] {
+        // Otherwise the least crowded placement is the strongest.
+        guard form.scheme != nil, !form.isOnePerHost, children[root].count > 1 else { return even }
+        let topology = Topology((kept + candidates).map { disks[$0].site }, in: .disk)
+        func placements(keeping chosen: [Int]) -> PlacementSearch {
+            PlacementSearch(
+                form.scheme, fileCount: even.count, on: topology,
+                keeping: chosen.map { disks[$0].site })
+        }
+        let current = tolerance(of: even, scheme: form.scheme)
+        guard placements(keeping: kept).best.zones > current.zones else { return even }
+        let ordered = order(candidates)
+        var chosen = kept
+        for count in kept.count..<even.count {
+            let hosts = placements(keeping: chosen).nextHosts
+            let able = ordered.filter { hosts.contains(disks[$0].machine) }
+            chosen = extend(chosen, to: count + 1, from: able)
+        }
+        // A host with daemons in several zones can make the result worse than computed.
+        let found = tolerance(of: chosen, scheme: form.scheme)
+        let isStronger = found.hosts >= current.hosts && found.zones > current.zones
+        return chosen.count == even.count && isStronger ? chosen : even
     }
 
     private func count(_ disk: Int, in counts: inout [Int]) {

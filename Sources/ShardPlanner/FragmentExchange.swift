@@ -1,4 +1,4 @@
-/// Finds the least crowded choice of one copy of each fragment (RFC 0023).
+/// Finds the cheapest choice of one copy of each fragment (RFC 0049).
 ///
 /// A single replacement may only move the crowding to another host. This therefore follows chains
 /// of replacements, in which each host that gains a fragment passes another one on.
@@ -7,6 +7,7 @@ struct FragmentExchange {
 
     /// Every copy that may be chosen.
     let files: [File]
+    var goal: ToleranceGoal?
 
     /// - Parameter choice: One of `files` for each fragment number.
     func cheapest(from choice: [File]) -> [File] {
@@ -16,7 +17,7 @@ struct FragmentExchange {
     }
 
     private func improved(_ choice: [File]) -> [File]? {
-        let cost = Crowding(of: choice.map(\.site))
+        let cost = PlacementCost(of: choice, toward: goal)
         var tried: Set<Machine> = []
         for file in choice where tried.insert(file.site.machine).inserted {
             if let cheaper = chain(from: file.site.machine, in: choice, below: cost) {
@@ -27,7 +28,8 @@ struct FragmentExchange {
     }
 
     /// A cheaper choice with one fragment fewer on `start`, found breadth first.
-    private func chain(from start: Machine, in choice: [File], below cost: Crowding) -> [File]? {
+    private func chain(from start: Machine, in choice: [File], below cost: PlacementCost) -> [File]?
+    {
         var reached: Set<Machine> = [start]
         var queue: ArraySlice<(Machine, [File])> = [(start, choice)]
         while let (host, current) = queue.popFirst() {
@@ -36,7 +38,7 @@ struct FragmentExchange {
                     guard reached.insert(copy.site.machine).inserted else { continue }
                     var next = current
                     next[index] = copy
-                    if Crowding(of: next.map(\.site)) < cost { return next }
+                    if PlacementCost(of: next, toward: goal) < cost { return next }
                     queue.append((copy.site.machine, next))
                 }
             }

@@ -1,11 +1,11 @@
 import Multiformats
 
-/// Decides where the replicas, or the fragments, of one stored shard belong (RFC 0023).
+/// Decides where the replicas, or the fragments, of one stored shard belong (RFC 0049).
 ///
-/// Each demand is served by its *core*: the least crowded files on its allowed peers, up to its
-/// target. A file is added only to fill or improve a core, and dropped only if no core gets worse,
-/// so repair always converges. Only a rebalance may crowd a core, and only if that survives as many
-/// failures, so repair has no reason to reverse it (RFC 0047).
+/// Each demand is served by its *core*: the files on its allowed peers that have the lowest
+/// `PlacementCost`, up to its target. A file is added only to fill or improve a core, and dropped only
+/// if no core gets worse, so repair always converges. Only a rebalance may crowd a core, and only if
+/// that survives as many failures, so repair has no reason to reverse it.
 package struct PlacementRule: Sendable {
     package struct File: Equatable, Sendable {
         package let site: Site
@@ -45,44 +45,48 @@ package struct PlacementRule: Sendable {
         }
     }
 
-    package let files: [File]
-    private let scheme: ErasureScheme?
+    package private(set) var files: [File]
+    let scheme: ErasureScheme?
+    let members: Topology
     private let demands: [PlacementDemand]
-    private let members: [Site]
-    private let failureDomain: FailureDomain
+    private let ranking: Ranking
     private let exchangesFragments: Bool
+    private let listedTolerance: Tolerance?
 
     /// - Parameters:
     ///   - files: The intact files that count.
     ///   - scheme: `nil` for replicas.
-    ///   - members: The peers that may hold files in the long run, even if down or full now.
     ///   - exchangesFragments: Whether cores use `FragmentExchange`, which cluster version 8 adds.
+    ///   - listedTolerance: That of the whole shard, if it has other intact files than these.
     package init(
-        files: [File], scheme: ErasureScheme?, demands: [PlacementDemand], members: [Site],
-        failureDomain: FailureDomain = .host, exchangesFragments: Bool = true
+        files: [File], scheme: ErasureScheme?, demands: [PlacementDemand], members: Topology,
+        ranking: Ranking, exchangesFragments: Bool = true, listedTolerance: Tolerance? = nil
     ) {
         self.files = files.sorted { $0.site.peer < $1.site.peer }
         self.scheme = scheme
         self.demands = demands
         self.members = members
-        self.failureDomain = failureDomain
+        self.ranking = ranking
         self.exchangesFragments = exchangesFragments
+        self.listedTolerance = listedTolerance
     }
 
     package func adding(_ file: File) -> PlacementRule {
-        PlacementRule(
-            files: files + [file], scheme: scheme, demands: demands, members: members,
-            failureDomain: failureDomain, exchangesFragments: exchangesFragments)
+        var rule = self
+        rule.files = (files + [file]).sorted { $0.site.peer < $1.site.peer }
+        return rule
     }
+
+    var isOnePerHost: Bool { scheme != nil && members.failureDomain == .host }
 
     // MARK: - Adding
 
     /// The equally good peers for a missing replica or fragment.
     package func targets(for number: Int, among eligible: [Site]) -> [PeerID] {
         for demand in demands {
-            let core = core(of: files, for: demand)
-            guard isMissing(number, from: core, for: demand) else { continue }
-            let best = leastCrowded(eligible.filter { demand.allows($0) }, among: core)
+            guard isMissing(number, for: demand) else { continue }
+            let core = core(of: files, for: demand, toward: goal(for: demand))
+            let best = bestTargets(eligible.filter { demand.allows($0) }, completing: core)
             if !best.isEmpty { return best.map(\.peer) }
         }
         return leastCrowded(eligible.filter { isAllowed($0) }, among: files).map(\.peer)
@@ -97,8 +101,8 @@ package struct PlacementRule: Sendable {
     /// - Parameter fileCount: The replicas or fragments that the shard should have.
     package func substitutes(among eligible: [Site], fileCount: Int) -> [Site] {
         let stored = scheme.map { $0.strength(fragments: Set(files.map(\.number)).count) }
-        guard failureDomain == .disk, stored ?? files.count >= 2 else { return eligible }
-        let hostCount = Set(members.filter(isAllowed).map(\.machine)).count
+        guard members.failureDomain == .disk, stored ?? files.count >= 2 else { return eligible }
+        let hostCount = Set(members.sites.filter(isAllowed).map(\.machine)).count
         let share = (fileCount - 1) / max(1, hostCount) + 1
         return eligible.filter { site in files.count { $0.site.machine == site.machine } < share }
     }
@@ -108,23 +112,25 @@ package struct PlacementRule: Sendable {
     /// - Parameter eligible: The peers that can store a file with this number now.
     package func improvement(among eligible: (Int) -> [Site]) -> Improvement? {
         for demand in demands {
-            let core = core(of: files, for: demand)
+            let goal = goal(for: demand)
+            let core = core(of: files, for: demand, toward: goal)
             func allowed(_ number: Int) -> [Site] {
                 eligible(number).filter { demand.allows($0) }
             }
-            for file in files where isMissing(file.number, from: core, for: demand) {
-                let best = leastCrowded(allowed(file.number), among: core).map(\.peer)
+            for file in files where isMissing(file.number, for: demand) {
+                let best = bestTargets(allowed(file.number), completing: core).map(\.peer)
                 if best.isEmpty { continue }
                 return Improvement(number: file.number, targets: best, isForAllocations: true)
             }
-            guard canBeStronger(core, for: demand), let move = bestMove(in: core, to: allowed)
+            guard canBeStronger(core, for: demand, toward: goal),
+                let move = move(in: core, toward: goal, to: allowed)
             else { continue }
-            let number = core[move.index].number
-            let best = move.targets.filter {
-                cost(self.core(of: files + [File($0, number: number)], for: demand)) < cost(core)
-            }
-            if best.isEmpty { continue }
-            return Improvement(number: number, targets: best.map(\.peer), isForAllocations: false)
+            let added = File(move.targets[0], number: core[move.index].number)
+            let next = self.core(of: files + [added], for: demand, toward: goal)
+            guard PlacementCost(of: next, toward: goal) < PlacementCost(of: core, toward: goal)
+            else { continue }
+            return Improvement(
+                number: added.number, targets: move.targets.map(\.peer), isForAllocations: false)
         }
         return nil
     }
@@ -133,13 +139,16 @@ package struct PlacementRule: Sendable {
 
     /// Whether some demand has fewer files with this number than its peers could hold.
     package func lacksFile(_ number: Int) -> Bool {
-        demands.contains { isMissing(number, from: core(of: files, for: $0), for: $0) }
+        demands.contains { isMissing(number, for: $0) }
     }
 
     /// The holders of a replica or fragment that no demand needs. Only one may be dropped at a time.
     package func surplusHolders(of number: Int) -> [PeerID] {
-        let candidates = files.filter { file in
-            file.number == number && demands.allSatisfy { !isNeeded(file, by: $0) }
+        var candidates = files.filter { $0.number == number }
+        for demand in demands {
+            let goal = goal(for: demand)
+            let core = core(of: files, for: demand, toward: goal)
+            candidates.removeAll { isNeeded($0, by: demand, with: core, toward: goal) }
         }
         return candidates.map(\.site.peer)
     }
@@ -164,32 +173,61 @@ package struct PlacementRule: Sendable {
 
     /// Whether files lie outside the allocations, or could survive more failures on other members.
     package func isMisplaced(for demand: PlacementDemand) -> Bool {
-        if files.contains(where: { !isAllowed($0.site) && members.contains($0.site) }) {
+        if files.contains(where: { !isAllowed($0.site) && members.sites.contains($0.site) }) {
             return true
         }
-        let core = core(of: files, for: demand)
+        let goal = goal(for: demand)
+        let core = core(of: files, for: demand, toward: goal)
         let required =
             scheme == nil
-            ? min(
-                demand.minimum, files.count, quota(of: demand), members.count(where: demand.allows))
+            ? min(demand.minimum, files.count, quota(of: demand), memberCount(for: demand))
             : Set(files.map(\.number)).count
-        return core.count < required || canBeStronger(core, for: demand)
+        return core.count < required || canBeStronger(core, for: demand, toward: goal)
     }
 
     package var strength: Strength {
         let anywhere = PlacementDemand(.replicas(min: 1, max: .max))
-        return strength(of: core(of: files, for: anywhere))
+        let hasChoice = scheme != nil && coreCount(for: anywhere) < files.count
+        let goal = hasChoice ? goal(for: anywhere) : nil
+        return strength(of: core(of: files, for: anywhere, toward: goal))
     }
 
     // MARK: - Cores
 
     private func quota(of demand: PlacementDemand) -> Int {
-        scheme == nil ? demand.target(among: members) : 1
+        scheme == nil ? demand.target(among: members.sites) : 1
+    }
+
+    private func memberCount(for demand: PlacementDemand) -> Int {
+        demand.allowed.isEmpty ? members.sites.count : members.sites.count(where: demand.allows)
+    }
+
+    private func coreCount(for demand: PlacementDemand) -> Int {
+        let allowed = files.filter { demand.allows($0.site) }
+        return scheme == nil
+            ? min(allowed.count, quota(of: demand)) : Set(allowed.map(\.number)).count
+    }
+
+    /// `nil` if crowding alone decides. It also does if the labels allow no valid placement.
+    private func goal(for demand: PlacementDemand) -> ToleranceGoal? {
+        guard ranking == .tolerance, members.isNested else { return nil }
+        let count = coreCount(for: demand)
+        let placements = PlacementSearch(
+            scheme, fileCount: count, on: members.restricted(to: demand))
+        guard placements.fileCount == count, count >= placements.dataCount else { return nil }
+        // Only fragments in several zones have a choice between hosts and zones.
+        let current =
+            scheme != nil && members.hasZones
+            ? listedTolerance ?? Tolerance(of: [StoredForm(scheme: scheme, files: files)])
+            : .unlimited
+        return ToleranceGoal(scheme, among: placements, keeping: current)
     }
 
     private func isAllowed(_ site: Site) -> Bool { demands.contains { $0.allows(site) } }
 
-    private func core(of files: [File], for demand: PlacementDemand) -> [File] {
+    private func core(of files: [File], for demand: PlacementDemand, toward goal: ToleranceGoal?)
+        -> [File]
+    {
         var core = files.filter { demand.allows($0.site) }
         core.sort { $0.site.peer < $1.site.peer }
         let (allowed, quota) = (core, quota(of: demand))
@@ -204,101 +242,62 @@ package struct PlacementRule: Sendable {
             guard let worst else { break }
             core.remove(at: worst)
         }
-        // Removing the most crowded file is exact for replicas, and for one duplicate fragment.
-        guard exchangesFragments, scheme != nil, allowed.count > core.count + 1 else { return core }
-        return FragmentExchange(files: allowed).cheapest(from: core)
+        // Removing the most crowded file is exact for replicas. It also finds the lowest crowding if
+        // only one fragment is duplicated.
+        guard exchangesFragments, scheme != nil, allowed.count > core.count + (goal == nil ? 1 : 0)
+        else { return core }
+        return FragmentExchange(files: allowed, goal: goal).cheapest(from: core)
     }
 
-    private func isMissing(_ number: Int, from core: [File], for demand: PlacementDemand) -> Bool {
-        core.count { $0.number == number }
-            < min(quota(of: demand), members.count { demand.allows($0) })
+    private func isMissing(_ number: Int, for demand: PlacementDemand) -> Bool {
+        files.count { $0.number == number && demand.allows($0.site) }
+            < min(quota(of: demand), memberCount(for: demand))
     }
 
-    private func isNeeded(_ file: File, by demand: PlacementDemand) -> Bool {
-        guard demand.allows(file.site) else { return false }
-        let (with, without) = (
-            core(of: files, for: demand), core(of: files.filter { $0 != file }, for: demand)
-        )
+    /// - Parameter with: The demand's core while the file exists.
+    private func isNeeded(
+        _ file: File, by demand: PlacementDemand, with: [File], toward goal: ToleranceGoal?
+    ) -> Bool {
+        guard demand.allows(file.site), goal == nil || with.contains(file) else { return false }
+        let without = core(of: files.filter { $0 != file }, for: demand, toward: goal)
         guard without.count >= with.count else { return true }
-        guard cost(without) > cost(with) else { return false }
+        guard PlacementCost(of: without, toward: goal) > PlacementCost(of: with, toward: goal)
+        else { return false }
         guard file.isReplaced else { return true }
         let tolerances = [without, with].map { Tolerance(of: $0.map(\.site), scheme: scheme) }
-        return !tolerances[0].covers(tolerances[1]) || canBeStronger(without, for: demand)
+        return !tolerances[0].covers(tolerances[1])
+            || canBeStronger(without, for: demand, toward: goal)
     }
 
     // MARK: - Spread
 
-    private func cost(_ files: [File]) -> Crowding { Crowding(of: files.map(\.site)) }
+    /// The least crowded of the candidates with which a core can become as strong as possible.
+    private func bestTargets(_ candidates: [Site], completing core: [File]) -> [Site] {
+        // The least crowded places are the strongest, unless fragments share hosts in several zones.
+        guard ranking == .tolerance, let scheme, !isOnePerHost, members.hasZones else {
+            return leastCrowded(candidates, among: core)
+        }
+        let kept = core.map(\.site)
+        let hosts = PlacementSearch(
+            scheme, fileCount: scheme.fragmentCount, on: Topology(kept + candidates, in: .disk),
+            keeping: kept
+        ).nextHosts
+        let strongest = candidates.filter { hosts.contains($0.machine) }
+        return leastCrowded(strongest.isEmpty ? candidates : strongest, among: core)
+    }
 
-    private func leastCrowded(_ candidates: [Site], among files: [File]) -> [Site] {
+    func leastCrowded(_ candidates: [Site], among files: [File]) -> [Site] {
         let sites = files.map(\.site)
         let crowding = candidates.map { Crowding(at: $0, among: sites) }
         let least = crowding.min()
         return zip(candidates, crowding).filter { $0.1 == least }.map(\.0)
     }
 
-    /// The most crowded file for which there is a less crowded place.
-    private func bestMove(
-        in core: [File], to candidates: (Int) -> [Site]
-    ) -> (index: Int, targets: [Site])? {
+    func strength(of core: [File]) -> Strength {
         let sites = core.map(\.site)
-        let crowding = sites.map { Crowding(at: $0, among: sites) }
-        for index in core.indices.sorted(by: { crowding[$0] > crowding[$1] })
-        where crowding[index] > Crowding() {
-            var others = core
-            others.remove(at: index)
-            let free = candidates(core[index].number).filter { site in
-                !sites.contains(site)
-                    && (scheme == nil || failureDomain == .disk
-                        || !others.contains { $0.site.machine == site.machine })
-            }
-            let best = leastCrowded(free, among: others)
-            guard let first = best.first,
-                Crowding(at: first, among: others.map(\.site)) < crowding[index]
-            else { continue }
-            return (index, best)
+        func count<Domain: Hashable>(_ domain: (Site) -> Domain) -> Int {
+            Tolerance.fatalLossCount(among: Tolerance.fileCounts(of: sites, by: domain), of: scheme)
         }
-        return nil
-    }
-
-    /// One move may gain nothing by itself, so this follows moves to their end.
-    private func canBeStronger(_ core: [File], for demand: PlacementDemand) -> Bool {
-        guard cost(core) > Crowding() else { return false }
-        let allowed = members.filter { demand.allows($0) }
-        // Following moves takes milliseconds among hundreds of disks.
-        guard !isSpreadEvenly(core, over: allowed) else { return false }
-        var best = core
-        while let move = bestMove(in: best, to: { _ in allowed }) {
-            best[move.index] = File(move.targets[0], number: best[move.index].number)
-        }
-        return best != core && strength(of: best) > strength(of: core)
-    }
-
-    /// Whether files survive as many failures as they would if they were spread evenly over all hosts
-    /// and zones, which no placement can exceed.
-    private func isSpreadEvenly(_ core: [File], over allowed: [Site]) -> Bool {
-        func limit<Domain: Hashable>(_ domain: (Site) -> Domain) -> Int {
-            var domains = Set(core.map { domain($0.site) })
-            for site in allowed where domains.count < core.count { domains.insert(domain(site)) }
-            return Self.fatalLossCount(
-                among: (0..<domains.count).map { (core.count + $0) / domains.count }, of: scheme)
-        }
-        let current = strength(of: core)
-        return current.hosts >= limit(\.machine) && current.zones >= limit(\.zone)
-    }
-
-    private func strength(of core: [File]) -> Strength {
-        func count<Domain: Hashable>(_ domain: (File) -> Domain) -> Int {
-            Self.fatalLossCount(
-                among: Dictionary(grouping: core, by: domain).values.map(\.count), of: scheme)
-        }
-        return Strength(hosts: count(\.site.machine), zones: count(\.site.zone))
-    }
-
-    /// The fewest domains, of those with these numbers of files, whose loss leaves too few files.
-    static func fatalLossCount(among fileCounts: [Int], of scheme: ErasureScheme?) -> Int {
-        var rest = fileCounts.sorted()
-        while rest.reduce(0, +) >= scheme?.dataCount ?? 1 { rest.removeLast() }
-        return fileCounts.count - rest.count
+        return Strength(hosts: count(\.machine), zones: count(\.zone))
     }
 }

@@ -78,11 +78,12 @@ package struct Shares {
     ///
     /// - Returns: `nil` if the shares do not apply, because its files exceed the limits.
     package static func targets(
-        for form: ShardForm, storedOn holders: [PeerCapacity], among eligible: [PeerCapacity]
+        for form: ShardForm, storedOn holders: [PeerCapacity], among eligible: [PeerCapacity],
+        by ranking: Ranking
     ) -> Set<PeerID>? {
         let tree = DomainTree(holders + eligible)
         let (kept, candidates) = (Array(holders.indices), Array(holders.count..<tree.disks.count))
-        let spread = tree.spread(form, keeping: kept, over: candidates)
+        let spread = tree.spread(form, keeping: kept, over: candidates, by: ranking)
         guard spread.count > kept.count,
             let shares = Shares(form, asStrongAs: spread, among: candidates, in: tree),
             shares.areWithinLimits(kept)

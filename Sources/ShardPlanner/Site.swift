@@ -28,8 +28,8 @@ package struct Site: Hashable, Sendable {
 
 /// The number of other files of a shard that share a host, a zone and a daemon with one file.
 ///
-/// Every placement decision minimizes it, and compares hosts first. A host lies within one zone, so
-/// this order also reaches as many zones as possible.
+/// It compares hosts first, and decides between placements that survive the same failures. The least
+/// crowded placement survives the most hosts, but not always the most zones.
 package struct Crowding: Comparable, Sendable {
     var onHost = 0
     var inZone = 0

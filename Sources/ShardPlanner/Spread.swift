@@ -6,9 +6,9 @@ package struct Spread: Sendable {
     /// More than any code has fragments.
     private static let fileLimit = 64
 
-    package let sites: [Site]
-    package let failureDomain: FailureDomain
+    package let topology: Topology
     package let countsPeers: Bool
+    package let ranking: Ranking
     /// The host and the zone of each file, numbered from 0, in the order of placement.
     private var places: [(host: Int, zone: Int)] = []
 
@@ -16,9 +16,13 @@ package struct Spread: Sendable {
     ///   - sites: In the same order on every peer.
     ///   - countsPeers: False for the rule before cluster version 5, by which a replica on every peer
     ///     is stronger than anything else.
-    package init(sites: [Site] = [], failureDomain: FailureDomain = .host, countsPeers: Bool = true)
-    {
-        (self.sites, self.failureDomain, self.countsPeers) = (sites, failureDomain, countsPeers)
+    package init(
+        sites: [Site] = [], failureDomain: FailureDomain = .host, countsPeers: Bool = true,
+        ranking: Ranking = .tolerance
+    ) {
+        topology = Topology(sites, in: failureDomain)
+        self.countsPeers = countsPeers
+        self.ranking = ranking
         var hosts = Self.hosts(of: sites, in: failureDomain)
         var filesInZone = [Int](repeating: 0, count: hosts.count)
         // The order is that of `Crowding`. Files beyond the last holder assume similar new ones.
@@ -36,6 +40,9 @@ package struct Spread: Sendable {
         }
     }
 
+    package var sites: [Site] { topology.sites }
+    package var failureDomain: FailureDomain { topology.failureDomain }
+
     /// The spread over the holders that allocations include.
     package func restricted(to allocations: [PeerID]) -> Spread {
         guard !allocations.isEmpty else { return self }
@@ -44,7 +51,8 @@ package struct Spread: Sendable {
 
     /// The same rules for other holders.
     package func with(_ others: [Site]) -> Spread {
-        Spread(sites: others, failureDomain: failureDomain, countsPeers: countsPeers)
+        Spread(
+            sites: others, failureDomain: failureDomain, countsPeers: countsPeers, ranking: ranking)
     }
 
     /// Whether a redundancy survives as many disk, host and zone failures as another one, both on a
@@ -86,11 +94,23 @@ package struct Spread: Sendable {
     }
 
     package func strength(of redundancy: Redundancy) -> PlacementRule.Strength {
+        let even = evenStrength(of: redundancy)
+        guard ranking == .tolerance, let scheme = redundancy.scheme, topology.hasZones else {
+            return even
+        }
+        let best = PlacementSearch(scheme, fileCount: scheme.fragmentCount, on: topology).best
+        // With too few holders, only the even spread assumes further ones.
+        guard best.disks == scheme.parityCount else { return even }
+        return .init(hosts: even.hosts, zones: max(even.zones, best.zones + 1))
+    }
+
+    /// That of the least crowded placement.
+    private func evenStrength(of redundancy: Redundancy) -> PlacementRule.Strength {
         let files = places.prefix(counted(redundancy).targetFileCount)
         func count(_ domains: [Int]) -> Int {
             var fileCounts = [Int](repeating: 0, count: (domains.max() ?? 0) + 1)
             for domain in domains { fileCounts[domain] += 1 }
-            return max(1, PlacementRule.fatalLossCount(among: fileCounts, of: redundancy.scheme))
+            return max(1, Tolerance.fatalLossCount(among: fileCounts, of: redundancy.scheme))
         }
         return .init(hosts: count(files.map(\.host)), zones: count(files.map(\.zone)))
     }
@@ -101,9 +121,11 @@ package struct Spread: Sendable {
         return .replicas(min: 1, max: max(1, Set(sites.map(\.owner)).count))
     }
 
+    /// It also compares the even spreads, so that cluster version 9 makes no stored code wider.
     private func reaches(_ other: Redundancy, with redundancy: Redundancy) -> Bool {
         redundancy.targetStrength >= other.targetStrength
             && strength(of: redundancy).covers(strength(of: other))
+            && evenStrength(of: redundancy).covers(evenStrength(of: other))
     }
 
     private struct Host {

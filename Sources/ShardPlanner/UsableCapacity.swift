@@ -15,10 +15,13 @@ package struct UsableCapacity: Equatable, Sendable {
         let policy: AllocationPolicy
         let shardByteCount: Int
         let failureDomain: FailureDomain
+        let ranking: Ranking
 
         package init(
-            _ policy: AllocationPolicy, shardByteCount: Int, in failureDomain: FailureDomain
+            _ policy: AllocationPolicy, shardByteCount: Int, in failureDomain: FailureDomain,
+            by ranking: Ranking
         ) {
+            self.ranking = ranking
             self.policy = policy
             self.shardByteCount = shardByteCount
             self.failureDomain = failureDomain
@@ -50,7 +53,7 @@ package struct UsableCapacity: Equatable, Sendable {
         let shardContent = Double(shardByteCount) * Self.contentShare
         var afterFirstTier = disks
         var remaining = Double(min(byteLimit, 1 << 62))
-        while remaining >= 1, let step = nextStep(form, available) {
+        while remaining >= 1, let step = nextStep(form, available, by: demand.ranking) {
             if demand.policy.isEverywhere, !step.tolerance.covers(best) { break }
             let shardCount = min(step.shardCount, remaining / shardContent)
             for (disk, share) in step.diskShares.enumerated() {
@@ -76,7 +79,7 @@ package struct UsableCapacity: Equatable, Sendable {
     }
 
     /// The next shards that have one tolerance; `nil` if none fits.
-    private func nextStep(_ form: ShardForm, _ available: [Int])
+    private func nextStep(_ form: ShardForm, _ available: [Int], by ranking: Ranking)
         -> (tolerance: Tolerance, shardCount: Double, diskShares: [Double])?
     {
         let tree = DomainTree(filledDisks)
@@ -85,7 +88,7 @@ package struct UsableCapacity: Equatable, Sendable {
         }
         let candidates = available.filter { filledDisks[$0].freeByteCount >= form.fileByteCount }
             .sorted { freeShares[$0] > freeShares[$1] }
-        let spread = tree.spread(form, over: candidates)
+        let spread = tree.spread(form, over: candidates, by: ranking)
         guard spread.count == form.fileCount else { return nil }
         if let shares = Shares(form, asStrongAs: spread, among: candidates, in: tree) {
             return (shares.tolerance, Double(shares.shardCount), shares.diskShares)
@@ -117,6 +120,14 @@ extension UsableCapacity.Demand {
         bestForm(on: disks, available(among: disks))?.tolerance
     }
 
+    /// What a shard would survive instead of `bestTolerance` if it had to survive a zone; `nil` unless
+    /// that is possible only at the cost of a host.
+    package func zoneAlternative(on disks: [PeerCapacity]) -> Tolerance? {
+        let members = Topology(available(among: disks).map { disks[$0].site }, in: failureDomain)
+        let placements = members.placements(of: policy.erasure, for: PlacementDemand(policy))
+        return placements.best.zones == 0 ? placements.bestSurvivingZone : nil
+    }
+
     /// The limits that give the best tolerance, in words; `nil` if the disks are too few.
     package func rule(on disks: [PeerCapacity]) -> String? {
         let available = available(among: disks)
@@ -124,7 +135,9 @@ extension UsableCapacity.Demand {
         guard form.fileCount > 1 else {
             return "one replica on the least full disk, which survives no failure"
         }
-        let sites = DomainTree(disks).spread(form, over: available).map { disks[$0].site }
+        let sites = DomainTree(disks).spread(form, over: available, by: ranking).map {
+            disks[$0].site
+        }
         let files = "the \(form.fileCount) \(form.scheme == nil ? "replicas" : "fragments")"
         func clause<Domain: Hashable>(_ failures: Int, _ noun: String, _ domain: (Site) -> Domain)
             -> String?
@@ -162,7 +175,8 @@ extension UsableCapacity.Demand {
         }
         let tree = DomainTree(disks)
         let spread = tree.spread(
-            form(policy.isEverywhere ? peerCount : redundancy.targetFileCount), over: available)
+            form(policy.isEverywhere ? peerCount : redundancy.targetFileCount), over: available,
+            by: ranking)
         guard spread.count >= redundancy.requiredFileCount(allocated: peerCount) else { return nil }
         return (form(spread.count), tree.tolerance(of: spread, scheme: scheme))
     }

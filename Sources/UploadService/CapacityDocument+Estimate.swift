@@ -12,7 +12,7 @@ extension CapacityDocument {
         refusesWeaker: Bool
     ) {
         let demand = UsableCapacity.Demand(
-            policy, shardByteCount: shardByteCount, in: outlook.failureDomain)
+            policy, shardByteCount: shardByteCount, in: outlook.failureDomain, by: outlook.ranking)
         let usable = UsableCapacity(for: demand, on: outlook.disks)
         let accepted = usable.tiers.prefix {
             !refusesWeaker || !$0.tolerance.losesDomain(of: usable.tiers[0].tolerance)
@@ -27,6 +27,9 @@ extension CapacityDocument {
         self.init(redundancy: RedundancyDocument(policy.redundancy), tiers: tiers)
         if accepted.count < usable.tiers.count {
             refusedBytes = usable.tiers.dropFirst(accepted.count).reduce(0) { $0 + $1.byteCount }
+        }
+        zoneAlternative = demand.zoneAlternative(on: outlook.disks).map {
+            ToleratedFailures($0, hasDisks: outlook.hasDisks)
         }
         limitedBy = Self.names(of: Set(usable.limitingDisks), in: outlook)
         let assumed = max(Self.smallestShardByteCount, (usable.shardByteCount >> 20) << 20)

@@ -116,6 +116,10 @@ struct RebalanceCommand: AsyncParsableCommand {
                 "\(what), lower bound \(Self.text(plan.leastBytes)); \(state)")
         }
         try Console.shared.printLine("\(what); \(state)")
+        if let survived = plan.toleratedFailures {
+            try Console.shared.printLine(
+                "The moved data survives \(survived.phrase), also while it moves.")
+        }
         if plan.moves.isEmpty, plan.leastBytes > 0 {
             try Console.shared.printLine(
                 "The disks stay uneven, because no shard file can move to an emptier one now.")

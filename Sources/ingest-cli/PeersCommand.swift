@@ -54,9 +54,19 @@ struct PeersCommand: AsyncParsableCommand {
         @Flag(help: "Discard the peer's replicas, even the last replica of a shard.")
         var acceptLoss = false
 
+        @Flag(
+            help: """
+                Remove a drained peer even if its data then survives fewer server or zone failures \
+                for lack of space.
+                """)
+        var acceptWeaker = false
+
         func run() async throws {
-            try await member.perform("removed") {
-                try await $0.removePeer($1, acceptingLoss: acceptLoss)
+            try await member.perform("removed") { client, peer in
+                let outlook = try await client.drainOutlook(peer: peer)
+                try await client.removePeer(
+                    peer, acceptingLoss: acceptLoss, acceptingWeaker: acceptWeaker)
+                outlook?.warnIfWeaker(without: member.peer)
             }
             Console.notify(
                 "that server still has its data and the cluster secret; erase its disks, or rotate "
@@ -80,7 +90,9 @@ struct PeersCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await member.perform("draining") { client, peer in
+                let outlook = try await client.drainOutlook(peer: peer)
                 try await client.setDraining(peer, true)
+                outlook?.announce(drainOf: member.peer)
                 try await client.warnOfStalledDrain(on: peer)
             }
         }

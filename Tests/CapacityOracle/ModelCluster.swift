@@ -57,7 +57,9 @@ package struct ModelCluster: CustomStringConvertible {
         }
         let (zoneCount, isEven) = (number(0...1) == 0 ? 1 : number(2...5), number(0...1) == 0)
         try self.init(servers: servers, forms[number(0...forms.count - 1)], in: domain) {
-            isEven ? $0 % zoneCount : number(1...zoneCount)
+            // With every third seed, a cluster of equal zones has grown in only one of them.
+            if seed % 3 == 0 { return $0 < zoneCount ? $0 : 0 }
+            return isEven ? $0 % zoneCount : number(1...zoneCount)
         }
         guard number(0...1) == 0 else { return }
         for index in disks.indices {
@@ -81,7 +83,8 @@ package struct ModelCluster: CustomStringConvertible {
     package var reportedShardCount: Double {
         let shardByteCount = Self.fileByteCount * dataCount
         let usable = UsableCapacity(
-            for: .init(policy, shardByteCount: shardByteCount, in: domain), on: disks)
+            for: .init(policy, shardByteCount: shardByteCount, in: domain, by: .tolerance),
+            on: disks)
         return Double(usable.protectedByteCount) / Double(shardByteCount)
     }
 
@@ -89,8 +92,8 @@ package struct ModelCluster: CustomStringConvertible {
     package func choice(_ number: Int, withShares: Bool) -> [Int]? {
         let rules =
             domain == .disk
-            ? (withShares ? AllocationRules.sharingHostsWithShares : AllocationRules.sharingHosts)
-            : (withShares ? AllocationRules.withShares : AllocationRules.newest)
+            ? (withShares ? AllocationRules.sharingHostsByTolerance : AllocationRules.sharingHosts)
+            : (withShares ? AllocationRules.withShares : AllocationRules.hostsFirst)
         let request = AllocationRequest(
             upload: UploadID(high: 1, low: 2), shardNumber: number,
             shardByteCount: Self.fileByteCount,
@@ -124,7 +127,7 @@ package struct ModelCluster: CustomStringConvertible {
     package func fill(withShares: Bool, comparingEvery stride: Int = 1) -> (
         shardCount: Int, weakerCount: Int
     ) {
-        let best = survived(on: choice(0, withShares: false) ?? [])
+        let best = survived(on: choice(0, withShares: withShares) ?? [])
         var cluster = self
         var result = (shardCount: 0, weakerCount: 0)
         while let chosen = cluster.choice(result.shardCount, withShares: withShares) {
@@ -144,7 +147,7 @@ package struct ModelCluster: CustomStringConvertible {
 
     /// The most shards that fit within the limits of the best protection; 0 if no limits describe it.
     package var possibleShardCount: Int {
-        let best = survived(on: choice(0, withShares: false) ?? [])
+        let best = survived(on: choice(0, withShares: true) ?? [])
         let fileCount = policy.redundancy.targetFileCount
         let limit = { (failures: Int) in
             failures == 0 ? fileCount : (fileCount - dataCount) / failures

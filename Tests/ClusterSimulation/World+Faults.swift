@@ -125,7 +125,7 @@ extension Command {
     /// `nil` unless the command removes a peer or a disk.
     var acceptsLoss: Bool? {
         switch self {
-        case .forgetPeer(_, let acceptsLoss), .disk(.remove(_, let acceptsLoss)): acceptsLoss
+        case .forgetPeer(_, let acceptsLoss, _), .disk(.remove(_, let acceptsLoss, _)): acceptsLoss
         default: nil
         }
     }

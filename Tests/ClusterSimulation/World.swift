@@ -260,7 +260,8 @@ final class World {
                 if acceptsLoss { returned.subtract(lost) }
             }
             // A machine can be removed again before its files are taken back.
-            if case .forgetPeer(let id, _) = command, let peer = peers.first(where: { $0.id == id })
+            if case .forgetPeer(let id, _, _) = command,
+                let peer = peers.first(where: { $0.id == id })
             {
                 let held = peer.disk.files.keys.map(\.shard).filter(returned.contains)
                 returned.subtract(unrecoverableShards(among: held))

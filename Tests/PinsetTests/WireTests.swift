@@ -96,7 +96,7 @@ struct WireTests {
                 }
                 return StateRow(table: .header, key: row.key, value: CBOR.map(changed).encoded)
             }
-            let newest: UInt64 = field == "format" ? 9 : 5
+            let newest: UInt64 = field == "format" ? 9 : 6
             #expect(throws: WireError.newerVersion(what: what, found: 10, newest: newest)) {
                 try PinsetState(rows: newer)
             }

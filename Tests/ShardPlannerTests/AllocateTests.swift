@@ -15,7 +15,7 @@ struct AllocateTests {
     private func request(
         _ byteCount: Int, min: Int = 1, max: Int = 1, allowed: [PeerID] = [],
         keeping: [PeerID] = [], excluding: [PeerID] = [], number: Int = 0,
-        rules: Int = AllocationRules.newest
+        rules: Int = AllocationRules.hostsFirst
     ) throws -> AllocationRequest {
         AllocationRequest(
             upload: Self.upload, shardNumber: number, shardByteCount: byteCount,
@@ -194,7 +194,9 @@ struct AllocateTests {
         let peers = try [capacity(1, freeByteCount), capacity(2, 100), capacity(3, 100)]
         let policy = try AllocationPolicy(.erasure(ErasureScheme(parsing: "2+1")))
         let error = try #require(throws: AllocationError.self) {
-            try checkRoom(for: byteCount, policy: policy, among: Array(peers.prefix(peerCount)))
+            try checkRoom(
+                for: byteCount, policy: policy, among: Array(peers.prefix(peerCount)),
+                rulesVersion: AllocationRules.hostsFirst)
         }
         #expect(!error.description.contains("replica") && !error.description.contains("shard of"))
     }
@@ -202,21 +204,28 @@ struct AllocateTests {
     @Test func roomForAWholeUploadIsCheckedAgainstAllFreeSpace() throws {
         let peers = [try capacity(1, 100), try capacity(2, 100, used: 50), try capacity(3, 1000)]
         let twice = try AllocationPolicy(replicationMin: 2, replicationMax: 2)
-        try checkRoom(for: 150, policy: twice, among: peers)
+        try checkRoom(
+            for: 150, policy: twice, among: peers, rulesVersion: AllocationRules.hostsFirst)
         // 100 + 50 on the small peers, and one copy at most on the large one.
         #expect(
             throws: AllocationError.tooLittleRoom(
                 neededByteCount: 151, copies: 2, freeByteCount: 301)
-        ) { try checkRoom(for: 151, policy: twice, among: peers) }
-        #expect(throws: AllocationError.self) {
-            try checkRoom(for: 1, policy: twice, among: [peers[0]])
+        ) {
+            try checkRoom(
+                for: 151, policy: twice, among: peers, rulesVersion: AllocationRules.hostsFirst)
         }
-        try checkRoom(for: 1000, policy: AllocationPolicy(), among: peers)
+        #expect(throws: AllocationError.self) {
+            try checkRoom(
+                for: 1, policy: twice, among: [peers[0]], rulesVersion: AllocationRules.hostsFirst)
+        }
+        try checkRoom(
+            for: 1000, policy: AllocationPolicy(), among: peers,
+            rulesVersion: AllocationRules.hostsFirst)
     }
 
     // MARK: - Laws
 
-    @Test(arguments: 0..<200 as Range<UInt64>)
+    @Test(arguments: 0..<600 as Range<UInt64>)
     func lawsHoldInRandomClusters(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         let peers = try (1...Int.random(in: 1...20, using: &random)).map { number in
@@ -226,7 +235,7 @@ struct AllocateTests {
         let asked = try request(
             Int.random(in: 1...400, using: &random),
             min: Int.random(in: 1...maximum, using: &random), max: maximum,
-            number: Int(seed), rules: 1 + Int(seed % 2))
+            number: Int(seed), rules: 1 + Int(seed) % AllocationRules.newest)
         let eligible = peers.filter { $0.state == .up && $0.freeByteCount >= asked.shardByteCount }
         let shuffled = peers.shuffled(using: &random)
         do {
@@ -236,6 +245,8 @@ struct AllocateTests {
             #expect(decision.chosen.count == min(maximum, eligible.count))
             #expect(Set(decision.chosen).isSubset(of: eligible.map(\.peer)))
             #expect(decision.verdicts.map(\.peer) == peers.map(\.peer).sorted())
+            // Shares depart from the plain order.
+            guard asked.rulesVersion <= AllocationRules.hostsFirst else { return }
             func domainCount(_ peers: [PeerCapacity]) -> Int {
                 asked.rulesVersion == 1
                     ? Set(peers.map(\.zone)).count : Set(peers.map(\.machine)).count

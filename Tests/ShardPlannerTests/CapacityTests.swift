@@ -47,7 +47,8 @@ struct CapacityTests {
         let cluster = try ModelCluster(
             servers: [[50, 50], [400, 400, 400], [400, 400, 400]], "4+2")
         let demand = UsableCapacity.Demand(
-            cluster.policy, shardByteCount: 4 * ModelCluster.fileByteCount, in: .disk)
+            cluster.policy, shardByteCount: 4 * ModelCluster.fileByteCount, in: .disk,
+            by: .tolerance)
         let usable = UsableCapacity(for: demand, on: cluster.disks)
         #expect(usable.tiers.map(\.tolerance.hosts) == [1, 0])
         #expect(

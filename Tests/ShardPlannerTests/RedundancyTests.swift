@@ -52,15 +52,17 @@ struct RedundancyTests {
                 host: $0 < 2 ? "shared" : nil)
         }
         let policy = try AllocationPolicy(.erasure(ErasureScheme(parsing: "2+1")))
-        try checkRoom(for: 2200, policy: policy, among: peers)
+        try checkRoom(
+            for: 2200, policy: policy, among: peers, rulesVersion: AllocationRules.hostsFirst)
         #expect(throws: AllocationError.self) {
-            try checkRoom(for: 2202, policy: policy, among: peers)
+            try checkRoom(
+                for: 2202, policy: policy, among: peers, rulesVersion: AllocationRules.hostsFirst)
         }
         // 108 shards use 98 % of all space.
         for number in 0..<108 {
             let request = AllocationRequest(
                 upload: AllocateTests.upload, shardNumber: number, shardByteCount: 10,
-                policy: policy)
+                policy: policy, rulesVersion: AllocationRules.hostsFirst)
             let chosen = try allocate(request, among: peers).chosen
             let indices = peers.indices.filter { chosen.contains(peers[$0].peer) }
             #expect(Set(indices.map { peers[$0].machine }).count == 3)

@@ -16,6 +16,10 @@ extension CompactionMachine {
         guard round.currentLayouts(in: state) == round.layouts, round.isIntact(in: state),
             state.uploads(keeping: round.retiring, besides: round.replacements).isEmpty
         else { return catchUp(&round, in: state) }
+        guard state.keepsProtection(replacing: round.retiring, with: round.written) else {
+            totals.postponedShardCount += round.shards.count
+            return fail(round)
+        }
         let stacks = Set(round.layouts.flatMap(\.stacks))
         let flat = round.layouts.filter(\.stacks.isEmpty).map(\.root)
         round.roots = Set(flat + stacks.compactMap { state.versionStack($0)?.root }).sorted()

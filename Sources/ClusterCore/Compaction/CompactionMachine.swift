@@ -36,6 +36,15 @@ package struct CompactionMachine: Sendable {
             default: false
             }
         }
+
+        /// Whether the new shards are expected to be smaller than those that they replace.
+        func freesSpace(by usages: [Usage]) -> Bool {
+            if case .conversion = seed { return shards.contains { !$0.description.isCompressed } }
+            return zip(shards, usages).contains {
+                $1.liveByteCount < $0.description.payloadByteCount
+            }
+        }
+
         var cids: [CID] { shards.map(\.description.cid) }
         var unstaged: Layout? { layouts.first { staged[$0.upload] == nil } }
         var replacements: Set<UploadID> { Set(staged.values.map(\.upload)) }
@@ -228,6 +237,8 @@ package struct CompactionMachine: Sendable {
     ) -> Action {
         let limit = min(roundByteLimit, state.rewriteByteLimit)
         let small = smallShards(of: round, in: state)
+        let weakened = state.shardsWeakened(
+            byRewriting: round.shards, freeingSpace: round.freesSpace(by: usages))
         let stackCounts = Dictionary(
             uniqueKeysWithValues: round.layouts.map { ($0.upload, $0.stacks.count) })
         var (selected, replaced, namedCount) = ([ShardRecord](), Set<UploadID>(), 0)
@@ -244,7 +255,9 @@ package struct CompactionMachine: Sendable {
                 if layers.isEmpty { dense[cid] = users }
                 continue
             }
-            guard canReplace(shard, keeping: usage.liveByteCount, in: round, state) else {
+            guard !weakened.contains(cid),
+                canReplace(shard, keeping: usage.liveByteCount, in: round, state)
+            else {
                 totals.postponedShardCount += 1
                 postpone([cid], of: round.seed)
                 continue

@@ -26,7 +26,8 @@ extension RepairJob {
             return state.lacksGoodCopy(cid, lost: view.lost) ? make(.copy, on: [view.local]) : nil
         case .decode where !record.isConverting || record.codings.isEmpty: return nil
         case .adopt, .salvage, .decode: return isHolder ? nil : make(.copy, on: [view.local])
-        case .move(let move) where isHolder: return make(.move, on: [move.to])
+        case .move(let move) where isHolder && state.allows(move):
+            return make(.move, on: [move.to])
         case .relocate(let relocation) where isHolder: return make(.move, on: [relocation.to])
         case .encode(_, let scheme, let targets)
         where isHolder && record.redundancy.scheme == scheme:

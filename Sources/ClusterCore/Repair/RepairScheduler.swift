@@ -58,8 +58,7 @@ struct RepairScheduler: Sendable {
     private var suspended: [CID: (sources: ShardHoldings, until: Duration)] = [:]
     /// Batches that no holder has taken yet. An empty one stays until the next scan.
     private var planned: [RepairStage: [PeerID: [RepairJob]]] = [:]
-    /// Moves whose source file is still to be dropped.
-    private var arrivedMoves: [CopyMove] = []
+    private var moves = MoveSearch()
     /// The number of times that a stage has been planned.
     private(set) var searchCount = 0
 
@@ -83,6 +82,13 @@ struct RepairScheduler: Sendable {
     mutating func remove(_ holder: PeerID) { passes[holder] = nil }
 
     mutating func expedite() { isExpedited = true }
+
+    /// Lets a search for moves continue that has stopped at its limit of work.
+    mutating func resumeSearch() {
+        guard exchange(&moves.isInterrupted, with: false) else { return }
+        planned[.move] = planned[.move]?.filter { !$0.value.isEmpty }
+        for holder in holders { passes[holder]?.hasMore = true }
+    }
 
     /// Whether the holder's next pass should begin without waiting for a tick.
     func isProgressing(_ holder: PeerID) -> Bool { passes[holder]?.isProgressing == true }
@@ -119,7 +125,7 @@ struct RepairScheduler: Sendable {
     }
 
     mutating func complete(_ job: RepairJob, on holder: PeerID) {
-        if case .move(let move) = job { arrivedMoves.append(move) }
+        if case .move(let move) = job { moves.arrived.append(move) }
         planned[.move]?[holder] = nil
         guard let pass = passes[holder] else { return }
         // Files that went missing during a move come before the next one.
@@ -211,12 +217,11 @@ struct RepairScheduler: Sendable {
     {
         if let jobs = planned[stage]?[view.local] { return jobs }
         searchCount += 1
-        arrivedMoves.removeAll { !state.isLeaving($0) }
         let hopeless = stage == .restore || stage == .salvage ? Set(suspended.keys) : []
         let search = RepairSearch(
             by: Set(passes.keys), lost: view.lost, overdue: overdue,
             skipping: passes.mapValues { $0.skipped(in: stage).union(hopeless) }, limit: batchCount)
-        let jobs = stage.jobs(search, view, after: arrivedMoves, in: state)
+        let jobs = stage.jobs(search, view, moves: &moves, in: state)
         planned[stage] = search.holders.reduce(into: [:]) { $0[$1] = jobs[$1] ?? [] }
         return jobs[view.local] ?? []
     }

@@ -13,10 +13,8 @@ enum RepairStage: CaseIterable, Sendable {
     var yieldsToRestoring: Bool { self == .convert || self == .move }
 
     /// The jobs of each holder of a search.
-    ///
-    /// - Parameter arrived: Moves whose source file is still to be dropped.
     func jobs(
-        _ search: RepairSearch, _ view: PeerView, after arrived: [CopyMove], in state: PinsetState
+        _ search: RepairSearch, _ view: PeerView, moves: inout MoveSearch, in state: PinsetState
     ) -> [PeerID: [RepairJob]] {
         switch self {
         case .abort: [view.member: view.abandonedUploads(in: state).map { .abort($0.id) }]
@@ -34,7 +32,7 @@ enum RepairStage: CaseIterable, Sendable {
         case .dropDamaged: state.damagedCopies(search).mapValues { $0.map { .dropDamaged($0) } }
         case .dropSurplus: state.surplusCopies(search).mapValues { $0.map { .dropSurplus($0) } }
         case .convert: state.conversions(search).mapValues { $0.flatMap(Self.jobs(for:)) }
-        case .move: Self.moves(search, view, after: arrived, in: state)
+        case .move: moves.jobs(search, avoiding: view.avoided, in: state)
         }
     }
 
@@ -62,21 +60,6 @@ enum RepairStage: CaseIterable, Sendable {
         return found.mapValues { jobs in
             jobs.sorted { $0.strength < $1.strength }.prefix(search.limit).map { $0.job }
         }
-    }
-
-    /// Each move changes the plan, so a holder gets one at a time.
-    private static func moves(
-        _ search: RepairSearch, _ view: PeerView, after arrived: [CopyMove], in state: PinsetState
-    ) -> [PeerID: [RepairJob]] {
-        var search = search
-        search.limit = 1
-        let relocations: [PeerID: [RepairJob]] = state.relocations(search, avoiding: view.avoided)
-            .mapValues { $0.map { .relocate($0) } }
-        search.holders.subtract(relocations.keys)
-        guard state.modes.contains(.balancing), !search.holders.isEmpty else { return relocations }
-        let moves: [PeerID: [RepairJob]] = state.movesToMake(search, after: arrived)
-            .mapValues { $0.map { .move($0) } }
-        return relocations.merging(moves) { first, _ in first }
     }
 
     private static func jobs(for conversion: Conversion) -> [RepairJob] {

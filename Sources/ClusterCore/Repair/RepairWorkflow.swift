@@ -14,6 +14,7 @@ package struct RepairWorkflow: Sendable {
     private var view: PeerView
     private(set) var scheduler: RepairScheduler
     private var operations: [PeerID: RepairOperation] = [:]
+    private var lostAtTick: Set<PeerID> = []
 
     /// - Parameters:
     ///   - gracePeriod: How long a holder is down before its files stop counting.
@@ -44,6 +45,15 @@ package struct RepairWorkflow: Sendable {
     /// Makes the next tick retry failed jobs and take over those of other peers.
     package mutating func expedite() { scheduler.expedite() }
 
+    /// Times the absences without a search, for a caller that postpones the next `tick`.
+    ///
+    /// - Returns: Whether a holder's files have stopped counting since the last tick, so that the next
+    ///   one is urgent.
+    package mutating func observe(_ state: PinsetState, at now: Duration) -> Bool {
+        view.observe(state, at: now)
+        return !view.lost.isSubset(of: lostAtTick)
+    }
+
     /// Starts a pass on each idle holder for which one is due.
     ///
     /// - Parameters:
@@ -55,6 +65,8 @@ package struct RepairWorkflow: Sendable {
     ) -> [(holder: PeerID, actions: [Action])] {
         view.observe(state, at: now)
         (view.keptByHolder, view.unreachable) = (kept, unreachable)
+        lostAtTick = view.lost
+        scheduler.resumeSearch()
         var started: [(holder: PeerID, actions: [Action])] = []
         for holder in scheduler.holders where operations[holder] == nil {
             view.local = holder

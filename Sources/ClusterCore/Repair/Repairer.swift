@@ -140,13 +140,21 @@ package final class Repairer: BackgroundWorker {
     private var now: Duration { origin.duration(to: .now) }
 
     private func tickPeriodically() async throws {
-        var rest = Duration.zero
+        var restEnd = now
         while true {
-            try await Task.sleep(for: max(rest, shared.withLock { $0.workflow.tickDelay }))
-            let kept = shared.withLock { $0.lanes }.mapValues(\.reconciler.keptCopies)
-            rest = try await environment.driver.read { state in
-                ContinuousClock().measure { self.tick(kept: kept, in: state) } * Self.restFactor
+            try await Task.sleep(for: shared.withLock { $0.workflow.tickDelay })
+            if now < restEnd {
+                // The grace period runs during the rest, and its end cuts the rest short.
+                let isUrgent = try await environment.driver.read { state in
+                    self.shared.withLock { $0.workflow.observe(state, at: self.now) }
+                }
+                guard isUrgent else { continue }
             }
+            let kept = shared.withLock { $0.lanes }.mapValues(\.reconciler.keptCopies)
+            let duration = try await environment.driver.read { state in
+                ContinuousClock().measure { self.tick(kept: kept, in: state) }
+            }
+            restEnd = now + duration * Self.restFactor
         }
     }
 

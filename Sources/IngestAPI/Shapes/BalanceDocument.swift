@@ -12,6 +12,8 @@ package struct BalanceDocument: Equatable, Sendable, Codable {
     package var peers: [Peer]
     /// The same figures for each line of `GET /disks`; absent without disks.
     package var disks: [Peer]?
+    /// What the weakest of the moved shards survives afterwards; absent without moves.
+    package var toleratedFailures: ToleratedFailures?
 
     /// One copy on its way.
     package struct Move: Equatable, Sendable, Codable {
@@ -68,6 +70,7 @@ package struct BalanceDocument: Equatable, Sendable, Codable {
         case moves, peers, disks
         case isOn = "on"
         case leastBytes = "least_bytes"
+        case toleratedFailures = "tolerated_failures"
     }
 
     package init(isOn: Bool, leastBytes: UInt64, moves: [Move], peers: [Peer]) {

@@ -35,6 +35,8 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
     package var shardBytes: Int?
     /// Present if a server or disk is down, whose space the figures omit.
     package var omitsOfflineSpace: Bool?
+    /// Present if new shards survive no zone, although they could at the cost of a server.
+    package var zoneAlternative: ToleratedFailures?
 
     private enum CodingKeys: String, CodingKey {
         case redundancy, tiers, message
@@ -44,6 +46,7 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
         case refusedBytes = "refused_bytes"
         case shardBytes = "shard_bytes"
         case omitsOfflineSpace = "omits_offline_space"
+        case zoneAlternative = "zone_alternative"
     }
 
     package init(redundancy: RedundancyDocument, tiers: [Tier]) {

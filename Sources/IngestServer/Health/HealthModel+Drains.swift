@@ -73,6 +73,9 @@ extension HealthModel {
         let count = stalls.reduce(0) { $0 + $1.shardCount }
         // Several disks can have files of one shard.
         let (target, held) = own.allSatisfy(\.isMember) ? ("peer", "shard") : ("disk", "file")
+        let awaited = Set(stalls.flatMap(\.awaitedPeers))
+        let isDown = awaited.allSatisfy(offline.contains)
+        let awaitedNames = labels(awaited.filter { isDown || !offline.contains($0) }.sorted())
         let remedy =
             switch cause {
             case .allocations:
@@ -81,11 +84,19 @@ extension HealthModel {
             case .lostShard:
                 "follow \"Recover a dataset with lost shards\" in the manual, delete the damaged "
                     + "versions that are already removed with `ingest-cli pin rm --now --removed ROOT`"
+            case .weaker:
+                (isDown ? "start \(awaitedNames)" : "add space to \(awaitedNames), delete data")
+                    + ", accept the weaker protection with `ingest-cli "
+                    + "\(isDraining(peer) ? "peers" : "disks") rm --accept-weaker`"
             }
         let obstacle =
-            cause == .lostShard
-            ? "\(count.counting("corrupt file")) cannot be rebuilt"
-            : "no eligible \(target) for \(count.counting(held))"
+            switch cause {
+            case .lostShard: "\(count.counting("corrupt file")) cannot be rebuilt"
+            case .weaker:
+                "\(count.counting("shard")) would survive fewer server or zone failures without it, "
+                    + "because \(isDown ? "of the outage of" : "space is lacking on") \(awaitedNames)"
+            case .allocations, .noTarget: "no eligible \(target) for \(count.counting(held))"
+            }
         let roots = stalls.reduce(into: [CID: String]()) {
             $0.merge($1.roots) { first, _ in first }
         }

@@ -53,7 +53,15 @@ extension HealthModel {
                 "\(onHost.counting("shard")) with several replicas or fragments on one host: no "
                     + "other host is allowed or exists; add a host, or correct peer.host")
         }
-        if inZone > 0 {
+        if inZone > 0, observed.roots.hasZoneAlternative {
+            let alternative =
+                observed.clusterVersion >= 9
+                ? "the placements that would survive it survive fewer servers; add servers to the "
+                    + "smaller zones, or use more parity fragments"
+                : "from cluster version 9, repair moves them if that costs no server"
+            notes.append(
+                "\(inZone.counting("shard")) would not survive the loss of a zone; \(alternative)")
+        } else if inZone > 0 {
             notes.append(
                 "\(inZone.counting("shard")) would not survive the loss of a zone, and no other "
                     + "placement would; add a zone, or use replicas or more parity fragments")

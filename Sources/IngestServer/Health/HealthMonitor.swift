@@ -72,6 +72,9 @@ struct HealthMonitor: Sendable {
         // The quorum probe brings the local state up to date, so it completes first.
         let hasQuorum = try await quorum
         var observed = try await observeState()
+        for holder in try await driver.read({ $0.drainingHolders }) {
+            observed.drainStalls += try await driver.read { $0.drainStalls(of: holder) }
+        }
         observed.probes = probes
         (observed.disk, observed.now) = (liveness.localDisk, .now)
         observed.tokenFileFailure = tokenFileFailure()
@@ -173,7 +176,6 @@ struct HealthMonitor: Sendable {
             observed.distinctShardCount = state.shardCount
             observed.removedByteCount = state.removedByteCount
             observed.codedShardCount = state.codedShardCount
-            observed.drainStalls = state.drainStalls
             observed.drainShortfallByteCount = state.drainShortfallByteCount
             observed.isRebalancing = state.modes.contains(.balancing)
             observed.stalledDecompressionCount = CompactionMachine.stalledDatasetCount(

@@ -1,10 +1,25 @@
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
+import UploadService
 
 extension BalanceDocument {
-    init(_ state: PinsetState) {
-        let plan = state.balancePlan(limit: Self.moveLimit)
+    /// Plans in steps, between which the log continues.
+    init(reading driver: any ReplicatedState) async throws {
+        var planner = try await driver.read { BalancePlanner($0, moveLimit: Self.moveLimit) }
+        while !planner.isFinished {
+            try Task.checkCancellation()
+            planner = try await driver.read { [planner] state in
+                var next = planner
+                next.advance(in: state)
+                return next
+            }
+        }
+        self = try await driver.read { [plan = planner.plan] in BalanceDocument(plan, in: $0) }
+    }
+
+    private init(_ plan: BalancePlan, in state: PinsetState) {
         var growth: [PeerID: Int] = [:]
         for move in plan.moves {
             growth[move.from, default: 0] -= move.fileByteCount
@@ -24,6 +39,7 @@ extension BalanceDocument {
             peers: state.members.map {
                 usage(of: state.summary(of: $0), on: state.withDisks([$0.peer]))
             })
+        toleratedFailures = plan.tolerance.map { ToleratedFailures($0, hasDisks: state.hasDisks) }
         guard state.hasDisks else { return }
         disks = state.holders.map { usage(of: $0, on: [$0.peer]) }
             .sorted { ($0.name, $0.id) < ($1.name, $1.id) }

@@ -20,6 +20,10 @@ struct DiskRoutes: Sendable {
             Route(.delete, "/disks/{id}", scopes: [.admin], freshness: .current) {
                 try await remove($0.argument, $0.query())
             },
+            Route(.get, "/disks/{id}/drain", scopes: [.admin]) {
+                let id = try await holder($0.argument).peer
+                return try .json(await driver.read { DrainDocument(removing: [id], in: $0) })
+            },
             Route(.post, "/disks/{id}/drain", scopes: [.admin]) {
                 try await setDraining($0.argument, true)
             },
@@ -34,10 +38,14 @@ struct DiskRoutes: Sendable {
         let offline = observed.offline
         let reports = Dictionary(uniqueKeysWithValues: HealthModel(observed).disks.map { ($0, $1) })
         let pending = monitor.repairProgress().fileCounts
-        let disks = try await driver.read { state in
+        var drained: [PeerID: Bool] = [:]
+        for id in try await driver.read({ $0.drainingHolders }) {
+            drained[id] = try await driver.read { $0.areDrained([id]) }
+        }
+        let disks = try await driver.read { [drained] state in
             state.holders.map { holder in
                 var disk = DiskDocument(holder, in: state, offline: offline)
-                if holder.isDraining { disk.isSpare = state.areSpare([holder.peer]) }
+                if holder.isDraining { disk.isSpare = drained[holder.peer] ?? false }
                 disk.encrypted =
                     (reports[holder.owner]?.encryption?[holder.disk?.path ?? ""] ?? .unknown)
                     .rawValue
@@ -61,7 +69,7 @@ struct DiskRoutes: Sendable {
 
     private func remove(_ text: String, _ query: [QueryItem]) async throws -> Response {
         let holder = try await holder(text)
-        let acceptsLoss = query.contains { $0.name == "accept-loss" && $0.value == "true" }
+        let terms = RemovalTerms(query)
         let subject =
             holder.isMember ? "the data directory of \(holder.name)" : "disk \(holder.name)"
         let obstacle = try await driver.read { state -> String? in
@@ -69,12 +77,13 @@ struct DiskRoutes: Sendable {
                 return
                     "\(subject) is the peer's only disk; remove the peer with `ingest-cli peers rm`"
             }
-            if !acceptsLoss, let loss = state.lossText(removing: [holder.peer]) {
+            if !terms.acceptsLoss, let loss = state.lossText(removing: [holder.peer]) {
                 return
                     "\(subject) \(loss); run `ingest-cli disks drain --wait 48h` first, or discard "
                     + "its files with `ingest-cli disks rm --accept-loss` (accept-loss=true)"
             }
-            return nil
+            return terms.weakening(byRemoving: [holder.peer], noun: "disks", in: state)
+                .map { "\(subject) \($0)" }
         }
         if let obstacle { throw Problem(.conflict, obstacle) }
         try await driver.releaseIdleReservations(on: [holder.peer])
@@ -82,7 +91,11 @@ struct DiskRoutes: Sendable {
             throw Problem(
                 .conflict, "uploads in progress have reserved space on \(subject); retry later")
         }
-        try await driver.perform(.disk(.remove(holder.peer, acceptingLoss: acceptsLoss)))
+        let waivesGuard = try await driver.read { terms.waivesGuard(in: $0) }
+        try await driver.perform(
+            .disk(
+                .remove(holder.peer, acceptingLoss: terms.acceptsLoss, acceptingWeaker: waivesGuard)
+            ))
         try await recorder.replaceOfflineMirrors()
         return Response(status: .noContent)
     }

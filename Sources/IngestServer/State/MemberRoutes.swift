@@ -30,6 +30,11 @@ struct MemberRoutes: Sendable {
             Route(.delete, "/peers/{id}", scopes: [.admin]) {
                 try await removePeer($0.argument, $0.query())
             },
+            Route(.get, "/peers/{id}/drain", scopes: [.admin]) {
+                let id = try await driver.member($0.argument)
+                return try .json(
+                    await driver.read { DrainDocument(removing: $0.withDisks([id]), in: $0) })
+            },
             Route(.post, "/peers/{id}/drain", scopes: [.admin]) {
                 try await setDraining($0.argument, true)
             },
@@ -66,7 +71,7 @@ struct MemberRoutes: Sendable {
                 document.error = probes[member.peer]?.failure ?? ""
                 document.isVoter = voters?.keys.contains(member.peer)
                 if state.summary(of: member).isDraining {
-                    document.storage?.isSpare = state.isSpare(member.peer)
+                    document.storage?.isSpare = state.areDrained(state.withDisks([member.peer]))
                 }
                 return document
             }
@@ -85,11 +90,11 @@ struct MemberRoutes: Sendable {
             throw Problem(
                 .conflict, "peer \(member) cannot remove itself; send the request to another peer")
         }
-        let acceptsLoss = query.contains { $0.name == "accept-loss" && $0.value == "true" }
+        let terms = RemovalTerms(query)
         let (isUp, loss) = try await driver.read { state in
             (state.peer(member)?.status == .up, state.lossText(removing: state.withDisks([member])))
         }
-        if let loss, !acceptsLoss {
+        if let loss, !terms.acceptsLoss {
             throw Problem(
                 .conflict,
                 """
@@ -98,6 +103,13 @@ struct MemberRoutes: Sendable {
                 discard its replicas with `ingest-cli peers rm --accept-loss` (accept-loss=true)
                 """)
         }
+        let (weakening, waivesGuard) = try await driver.read { state in
+            (
+                terms.weakening(byRemoving: state.withDisks([member]), noun: "peers", in: state),
+                terms.waivesGuard(in: state)
+            )
+        }
+        if let weakening { throw Problem(.conflict, "peer \(member) \(weakening)") }
         try await driver.releaseIdleReservations(on: driver.read { $0.withDisks([member]) })
         // Nobody else can end them, and what they reserved would keep the peer.
         let (orphans, isPromised) = try await driver.read { state in
@@ -115,7 +127,8 @@ struct MemberRoutes: Sendable {
             try await driver.performUnlessEnded(
                 upload.abandonment(reason: "peer \(member), which took it, was removed"))
         }
-        try await driver.perform(.forgetPeer(member, acceptingLoss: acceptsLoss))
+        try await driver.perform(
+            .forgetPeer(member, acceptingLoss: terms.acceptsLoss, acceptingWeaker: waivesGuard))
         return Response(status: .noContent)
     }
 

@@ -34,7 +34,7 @@ struct OperationRoutes: Sendable {
                 try .json(await setMode($0.argument, isOn: false))
             },
             Route(.get, "/balance", scopes: [.read]) { _ in
-                try .json(await driver.read(.plain) { BalanceDocument($0) })
+                try .json(await BalanceDocument(reading: driver))
             },
             Route(.get, "/scrub", scopes: [.read], freshness: .local) { _ in try .json(scrubStatus)
             },

@@ -74,8 +74,10 @@ struct PlanRoute {
     ) async throws -> PlanAnswer {
         let sites = Dictionary(uniqueKeysWithValues: outlook.disks.map { ($0.peer, $0.site) })
         let forms = sizes.map { policy.redundancy.forShard(fileByteCount: $0) }
-        let best = UsableCapacity.Demand(policy, shardByteCount: 1, in: outlook.failureDomain)
-            .bestTolerance(on: outlook.disks)
+        let best = UsableCapacity.Demand(
+            policy, shardByteCount: 1, in: outlook.failureDomain, by: outlook.ranking
+        )
+        .bestTolerance(on: outlook.disks)
         var answer = PlanAnswer(shards: [])
         if sites.contains(where: { $0 != $1.owner }) { answer.disks = [] }
         if policy.erasure != nil { answer.erasure = forms.map { $0.scheme?.description } }

@@ -83,7 +83,7 @@ extension PinsetState {
             return changes
         }
         guard let new else {
-            add("remove", command.acceptsLoss ? ["accept_loss": .text("true")] : [:])
+            add("remove", command.waivers)
             return changes
         }
         if new.isDraining != old.isDraining { add(new.isDraining ? "drain" : "undrain") }
@@ -127,10 +127,12 @@ extension PeerRecord {
 }
 
 extension Command {
-    fileprivate var acceptsLoss: Bool {
+    /// What a removal accepts.
+    fileprivate var waivers: AuditedChange.Details {
         switch self {
-        case .forgetPeer(_, let accepts), .disk(.remove(_, let accepts)): accepts
-        default: false
+        case .forgetPeer(_, true, _), .disk(.remove(_, true, _)): ["accept_loss": .text("true")]
+        case .forgetPeer(_, _, true), .disk(.remove(_, _, true)): ["accept_weaker": .text("true")]
+        default: [:]
         }
     }
 }

@@ -177,10 +177,11 @@ extension Command {
         case .undrainPeer(let peer):
             number = .undrainPeer
             fields.put("peer", peer)
-        case .forgetPeer(let peer, let acceptingLoss):
+        case .forgetPeer(let peer, let acceptingLoss, let acceptingWeaker):
             number = .forgetPeer
             fields.put("peer", peer)
             fields.put("acceptLoss", acceptingLoss)
+            fields.put("acceptWeaker", flag: acceptingWeaker)
         case .confirmDropped(let peer, let shard, let generation):
             number = .confirmDropped
             fields.put(peer, shard, generation)
@@ -380,7 +381,10 @@ extension Command {
         case .setPeerStatus: return .setPeerStatus(peer, try fields.take("downSince"))
         case .drainPeer: return .drainPeer(peer)
         case .undrainPeer: return .undrainPeer(peer)
-        case .forgetPeer: return .forgetPeer(peer, acceptingLoss: try fields.take("acceptLoss"))
+        case .forgetPeer:
+            return .forgetPeer(
+                peer, acceptingLoss: try fields.take("acceptLoss"),
+                acceptingWeaker: try fields.takeOptional("acceptWeaker") ?? false)
         case .confirmDropped, .markDamaged, .markWhole, .dropDamaged, .dropSurplus:
             let shard: CID = try fields.take("shard")
             let generation = try fields.takeCount("generation")

@@ -30,9 +30,10 @@ extension DiskCommand: WireValue {
         case .setDraining(let holder, let isDraining):
             begin(.setDraining, holder)
             fields.put("draining", isDraining)
-        case .remove(let holder, let acceptingLoss):
+        case .remove(let holder, let acceptingLoss, let acceptingWeaker):
             begin(.remove, holder)
             fields.put("acceptLoss", acceptingLoss)
+            fields.put("acceptWeaker", flag: acceptingWeaker)
         case .markDamaged(let holder, let files):
             begin(.markDamaged, holder)
             fields.put("files", files)
@@ -69,7 +70,10 @@ extension DiskCommand: WireValue {
         case .setFault:
             self = .setFault(holder, by: try fields.take("owner"), try fields.takeOptional("fault"))
         case .setDraining: self = .setDraining(holder, try fields.take("draining"))
-        case .remove: self = .remove(holder, acceptingLoss: try fields.take("acceptLoss"))
+        case .remove:
+            self = .remove(
+                holder, acceptingLoss: try fields.take("acceptLoss"),
+                acceptingWeaker: try fields.takeOptional("acceptWeaker") ?? false)
         case .markDamaged: self = .markDamaged(holder, try fields.take("files"))
         case .adopt: self = .adopt(holder, try fields.take("files"))
         case .nameFragment:

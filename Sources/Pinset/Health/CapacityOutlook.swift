@@ -5,6 +5,7 @@ import ShardPlanner
 package struct CapacityOutlook: Sendable {
     package private(set) var disks: [PeerCapacity]
     package private(set) var failureDomain: FailureDomain
+    package let ranking: Ranking
     /// Whether any peer has more than its data directory.
     package private(set) var hasDisks: Bool
     /// Whether `rebalanced` knows what the disks store.
@@ -22,6 +23,7 @@ package struct CapacityOutlook: Sendable {
     package init(_ state: PinsetState, withData: Bool = false) {
         disks = state.capacities
         failureDomain = state.failureDomain
+        ranking = state.ranking
         hasDisks = state.hasDisks
         hasData = withData
         for record in state.members + state.holders {
@@ -100,7 +102,8 @@ package struct CapacityOutlook: Sendable {
             let policy = AllocationPolicy.replicas(upTo: 1, on: []).with(redundancy, on: [])
             // Small shards leave no remainders, which would look like freed space.
             let placed = UsableCapacity(
-                for: .init(policy, shardByteCount: 4096, in: failureDomain), on: result,
+                for: .init(policy, shardByteCount: 4096, in: failureDomain, by: ranking),
+                on: result,
                 upTo: byteCount)
             guard placed.tiers.reduce(0, { $0 + $1.byteCount }) >= byteCount - byteCount / 100 - 1
             else { return nil }

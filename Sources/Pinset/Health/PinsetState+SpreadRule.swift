@@ -16,6 +16,7 @@ extension PinsetState {
         }
         for index in disks.indices { disks[index].state = .up }
         let policy = AllocationPolicy.replicas(upTo: 1, on: []).with(shard.redundancy, on: [])
-        return UsableCapacity.Demand(policy, shardByteCount: 1, in: failureDomain).rule(on: disks)
+        return UsableCapacity.Demand(policy, shardByteCount: 1, in: failureDomain, by: ranking)
+            .rule(on: disks)
     }
 }

@@ -14,7 +14,7 @@ extension PinsetState {
     /// Files on offline holders count, so shards that were stored before an outage cause no warning.
     private func spreadWarning(ofLayers layers: [UploadID]) -> String? {
         let layers = Set(layers)
-        let crowded = placements.irregularGroups(orOn: []).filter { group in
+        let crowded = placements.deviatingGroups(orOn: []).filter { group in
             guard group.placement.kind == .data, group.uses.keys.contains(where: layers.contains)
             else { return false }
             let sites = group.placement.holders.compactMap { peers[$0]?.site }

@@ -43,6 +43,12 @@ extension PinsetState {
         return FailureTolerance(hosts: hosts - 1, zones: zones - 1, disks: disks)
     }
 
+    func protection(of group: PlacementGroup, offline: Set<PeerID>) -> Protection {
+        let isOnline = offline.isEmpty || offline.isDisjoint(with: group.placement.holders)
+        return (isOnline ? group.protection : nil)
+            ?? protection(of: sample(of: group), offline: offline)
+    }
+
     func protection(of shard: ShardRecord, offline: Set<PeerID>) -> Protection {
         let (hosts, zones) = domainStrength(of: shard, offline: offline)
         return Protection(

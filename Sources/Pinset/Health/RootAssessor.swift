@@ -53,7 +53,13 @@ package struct RootAssessor: Sendable {
     /// The shards and placements that have been added to a sum, as a measure of the cost.
     private(set) var visitCount = 0
 
-    package init(offline: Set<PeerID>) { self.offline = offline }
+    private let isCensusOnly: Bool
+
+    /// - Parameter isCensusOnly: Leaves the rest of each `RootCondition` empty, which is much faster.
+    package init(offline: Set<PeerID>, isCensusOnly: Bool = false) {
+        self.offline = offline
+        self.isCensusOnly = isCensusOnly
+    }
 
     package mutating func condition(of root: RootRecord, in state: PinsetState) -> RootCondition {
         let (terms, layouts) = (Terms(root), root.permanentLayouts)
@@ -165,6 +171,7 @@ package struct RootAssessor: Sendable {
     ) {
         visitCount += 1
         sum.census.add(tally.count, verdict.condition)
+        if isCensusOnly { return }
         sum.protections.insert(verdict.protection)
         sum.referencedByteCount.addClamping(tally.storedByteCount)
         sum.payloadByteCount.addClamping(tally.payloadByteCount)
@@ -202,12 +209,13 @@ package struct RootAssessor: Sendable {
         on shard: ShardRecord, in group: PlacementGroup?, _ terms: Terms, in state: PinsetState
     ) -> Verdict {
         let placement = group?.placement ?? state.placement(of: shard)
-        let (files, holders) = (placement.files, placement.holders)
+        let (files, holders) = (isCensusOnly ? [] : placement.files, placement.holders)
         let regular = offline.isDisjoint(with: holders) ? group?.protection : nil
         return Verdict(
             condition: state.condition(of: shard, under: terms, offline: offline),
             protection: regular ?? state.protection(of: shard, offline: offline),
-            redundancy: shard.redundancy, files: files, peers: state.owners(of: holders),
+            redundancy: shard.redundancy, files: files,
+            peers: isCensusOnly ? [] : state.owners(of: holders),
             isShared: placement.isShared, isConverting: shard.isConverting)
     }
 }

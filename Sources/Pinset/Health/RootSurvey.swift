@@ -1,4 +1,5 @@
 import Multiformats
+import ShardPlanner
 
 /// The health of all roots and drafts.
 package struct RootSurvey: Equatable, Sendable {
@@ -28,6 +29,8 @@ package struct RootSurvey: Equatable, Sendable {
     package var shardsSharingAHost = 0
     /// Redundant shards that are not misplaced, yet cannot survive the loss of one of several zones.
     package var shardsNeedingEveryZone = 0
+    /// Whether another placement would let some of those survive a zone.
+    package var hasZoneAlternative = false
     /// Misplaced shards that only open uploads have.
     package var misplacedUploadShards = 0
     /// Ordered by CID.
@@ -43,15 +46,16 @@ extension PinsetState {
     /// Visits only the roots that have a shard with too few, too many or misplaced files.
     package func survey(offline: Set<PeerID>) -> RootSurvey {
         var survey = RootSurvey()
-        let groups = placements.irregularGroups(orOn: offline).filter { $0.placement.kind == .data }
+        let groups = placements.deviatingGroups(orOn: offline).filter { $0.placement.kind == .data }
         let deviating = groups.filter { group in
+            if case .crowded = group.standing { return true }
             let shard = sample(of: group)
             let demands = group.placement.demands
             let healthy = healthyStrengths(of: shard.redundancy, on: demands.allowedPeers)
             return !healthy.contains(strength(of: shard, offline: offline)) || shard.isConverting
                 || demands.contains { isMisplaced(shard, for: $0, offline: offline) }
         }
-        var assessor = RootAssessor(offline: offline)
+        var assessor = RootAssessor(offline: offline, isCensusOnly: true)
         for cid in roots(in: deviating).sorted() {
             guard let root = roots[cid] else { continue }
             let counts = assessor.condition(of: root, in: self).census
@@ -78,14 +82,14 @@ extension PinsetState {
         let pinned = groupsNeedingAttention(lost: offline).filter(\.placement.isPinned)
         var regular = placements.totals.pinned
         for group in pinned {
-            guard let protection = group.protection else { continue }
+            guard case .regular(let protection) = group.standing else { continue }
             regular[protection]? -= group.total.count
         }
         regular = regular.filter { $0.value > 0 }
-        let readable = pinned.map { protection(of: sample(of: $0), offline: offline) }
-            .filter { $0.holders > 0 }
+        let readable = pinned.map { protection(of: $0, offline: offline) }.filter { $0.holders > 0 }
         survey.toleratedFailures = tolerance(of: readable + regular.keys)
         countLimitedShards(in: pinned, regular: regular, into: &survey)
+        survey.hasZoneAlternative = survey.shardsNeedingEveryZone > 0 && hasZoneAlternative
         survey.rootCount = roots.count
         survey.singleReplicaCount = rootIndex.singleReplicaCount
         survey.singleReplicaDatasetCount = catalog.drafts.keys.count { id in
@@ -137,6 +141,7 @@ extension PinsetState {
         }
         for (found, count) in regular { add(count, found, target: found.holders) { false } }
         for group in groups where group.placement.files.allSatisfy({ isReliable($0) }) {
+            if case .crowded = group.standing { continue }
             let shard = sample(of: group)
             let target = shard.redundancy.targetStrength
             let found = protection(of: shard, offline: [])
@@ -144,6 +149,23 @@ extension PinsetState {
             if shard.redundancy.scheme != nil, found.holders < target { continue }
             add(group.total.count, found, target: target) {
                 group.placement.demands.contains { isMisplaced(shard, for: $0, offline: []) }
+            }
+        }
+    }
+
+    /// Whether a pinned shard that needs every zone has a placement that does not.
+    private var hasZoneAlternative: Bool {
+        let coded = placements.groups { $0.isPinned && $0.redundancy.scheme != nil }
+        return Dictionary(grouping: coded, by: \.placement.redundancy.scheme).contains {
+            scheme, groups in
+            var seen: Set<[PlacementDemand]> = []
+            return groups.contains { group in
+                guard case .regular(let protection) = group.standing, protection.zones == 1,
+                    seen.insert(group.placement.demands).inserted
+                else { return false }
+                return group.placement.demands.allSatisfy {
+                    spread.topology.placements(of: scheme, for: $0).bestSurvivingZone != nil
+                }
             }
         }
     }

@@ -12,7 +12,7 @@ package enum DiskCommand: Equatable, Sendable {
     /// Drains one holder, where `drainPeer` drains all of a member.
     case setDraining(PeerID, Bool)
     /// Removes one holder. A member stays a member without its data directory as a holder.
-    case remove(PeerID, acceptingLoss: Bool)
+    case remove(PeerID, acceptingLoss: Bool, acceptingWeaker: Bool = false)
     /// `Command.markDamaged` for several files.
     case markDamaged(PeerID, [HeldFile])
     /// Lists files on a holder that a recovery has not seen, if their shards lack them.

@@ -26,9 +26,11 @@ extension PinsetState {
             try checkHolder(holder)
             if isDraining { try checkLocks(allowDraining: [holder]) }
             updatePeer(holder) { $0.isDraining = isDraining }
-        case .remove(let holder, let acceptingLoss):
+        case .remove(let holder, let acceptingLoss, let acceptingWeaker):
             try checkHolder(holder)
-            try checkRemoval(of: [holder], named: holder, acceptingLoss: acceptingLoss)
+            try checkRemoval(
+                of: [holder], named: holder, acceptingLoss: acceptingLoss,
+                acceptingWeaker: acceptingWeaker)
             if peers[holder]?.isMember == false { abandonUploads(coordinatedBy: [holder]) }
             removeHolder(holder)
         case .markDamaged(let holder, let files):

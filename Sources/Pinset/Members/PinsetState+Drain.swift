@@ -10,6 +10,9 @@ package struct DrainStall: Equatable, Sendable {
         case noTarget
         /// The files are corrupt, and their shards have too few intact ones to rebuild them.
         case lostShard
+        /// The files are copied, but their shards would survive less without the peer, because the
+        /// better places are full or down.
+        case weaker
     }
 
     package var peer: PeerID
@@ -19,6 +22,8 @@ package struct DrainStall: Equatable, Sendable {
     package var roots: [CID: String]
     /// The labels of the affected drafts.
     package var drafts: [String] = []
+    /// For `weaker`, the daemons on which the files belong.
+    package var awaitedPeers: Set<PeerID> = []
 
     package init(peer: PeerID, cause: Cause, shardCount: Int, roots: [CID: String]) {
         self.peer = peer
@@ -30,9 +35,9 @@ package struct DrainStall: Equatable, Sendable {
 
 extension PinsetState {
     /// Drains that repair cannot complete, ordered by peer and cause.
-    package var drainStalls: [DrainStall] {
-        holders.filter(\.isDraining).flatMap { drainStalls(of: $0.peer) }
-    }
+    package var drainStalls: [DrainStall] { drainingHolders.flatMap(drainStalls(of:)) }
+
+    package var drainingHolders: [PeerID] { holders.filter(\.isDraining).map(\.peer) }
 
     /// How much more space the drains need in order to finish.
     package var drainShortfallByteCount: Int {
@@ -52,7 +57,10 @@ extension PinsetState {
         for id in withDisks(ids) where peers[id] != nil {
             state.updatePeer(id) { $0.isDraining = true }
         }
-        return state.drainShortfallByteCount == 0 && state.drainStalls.isEmpty
+        return state.drainShortfallByteCount == 0
+            && state.drainingHolders.allSatisfy { holder in
+                state.drainStalls(of: holder).allSatisfy { $0.cause == .weaker }
+            }
     }
 
     /// Whether moving a holder's files must leave its targets space for uploads. The drain of a
@@ -71,15 +79,22 @@ extension PinsetState {
         }
     }
 
-    private func drainStalls(of peer: PeerID) -> [DrainStall] {
+    package func drainStalls(of peer: PeerID) -> [DrainStall] {
+        var awaited: Set<PeerID> = []
+        func cause(_ files: [ShardRecord]) -> DrainStall.Cause? {
+            if let cause = stall(of: files, leaving: peer) { return cause }
+            let better = awaitedHolders(of: files, leaving: peer)
+            awaited.formUnion(better.map(owner))
+            return better.isEmpty ? nil : .weaker
+        }
         var stalls: [DrainStall.Cause: (count: Int, layers: Set<UploadID>)] = [:]
         func add(_ cause: DrainStall.Cause?, count: Int, usedBy layers: some Sequence<UploadID>) {
             guard let cause else { return }
             stalls[cause, default: (0, [])].count += count
             stalls[cause]?.layers.formUnion(layers)
         }
-        for group in placements.groups(where: { $0.kind == .data && $0.holders.contains(peer) }) {
-            let causes = extremes(of: group).map { stall(of: $0, leaving: peer) }
+        for group in dataGroups(on: [peer]) {
+            let causes = extremes(of: group).prefix(group.sizes.count).map(cause)
             if Set(causes).count == 1 {
                 add(causes[0], count: group.members.count, usedBy: group.uses.keys)
                 continue
@@ -87,7 +102,7 @@ extension PinsetState {
             // Only some of these shards fit elsewhere.
             for shard in members(of: [group], after: nil, limit: .max) {
                 add(
-                    stall(of: files(of: shard), leaving: peer), count: 1,
+                    cause(files(of: shard)), count: 1,
                     usedBy: uses(of: shard.description.cid).map(\.upload))
             }
         }
@@ -97,8 +112,22 @@ extension PinsetState {
                 peer: peer, cause: cause, shardCount: count,
                 roots: names(ofRoots: Set(layers.flatMap { roots(ofLayer: $0) })))
             stall.drafts = drafts(withLayerIn: layers).map(label(of:))
+            if cause == .weaker { stall.awaitedPeers = awaited }
             return stall
         }
+    }
+
+    /// The holders that a shard needs in order to keep its protection without a working peer, if
+    /// its files are copied and repair cannot move them there now.
+    private func awaitedHolders(of files: [ShardRecord], leaving peer: PeerID) -> [PeerID] {
+        guard peers[peer]?.isUp == true,
+            files.allSatisfy({ $0.copy(on: peer) == nil || !goodHolders(of: $0).isEmpty }),
+            !keepsProtection(files[0], removing: [peer], leaving: spread.topology),
+            case let counted = peersThatCount(without: downPeers),
+            !files.contains(where: { isShort($0, among: counted) || hasSurplus($0) }),
+            relocationStep(for: files, lost: downPeers) == nil
+        else { return [] }
+        return relocationStep(for: files) { _ in spread.sites }?.improvement.targets ?? []
     }
 
     /// Why one of a shard's files cannot leave a peer.
@@ -112,7 +141,7 @@ extension PinsetState {
             guard goodHolders(of: file).isEmpty || isShort(file, among: counted, leaving: [peer]),
                 // A shard that only a finishing upload uses has no allowed peers yet.
                 peersAllowed(for: file)?.isEmpty != true,
-                peersForAnotherCopy(of: file, lost: down).isEmpty
+                !hasTarget(for: file, lost: down)
             else { continue }
             let isConfined = peersAllowed(for: file) != nil && !peersWithSpace(for: file).isEmpty
             return isConfined ? .allocations : .noTarget

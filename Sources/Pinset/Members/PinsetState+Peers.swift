@@ -62,10 +62,13 @@ extension PinsetState {
         return .done
     }
 
-    mutating func forgetPeer(_ peer: PeerID, acceptingLoss: Bool) throws(Refusal) -> Outcome {
+    mutating func forgetPeer(_ peer: PeerID, acceptingLoss: Bool, acceptingWeaker: Bool = false)
+        throws(Refusal) -> Outcome
+    {
         try checkMember(peer)
         let ids = withDisks([peer])
-        try checkRemoval(of: ids, named: peer, acceptingLoss: acceptingLoss)
+        try checkRemoval(
+            of: ids, named: peer, acceptingLoss: acceptingLoss, acceptingWeaker: acceptingWeaker)
         abandonUploads(coordinatedBy: ids)
         for id in ids.sorted() { loseCopies(of: id) }
         for id in ids { removeRecord(id) }
@@ -74,15 +77,17 @@ extension PinsetState {
         return .done
     }
 
-    func checkRemoval(of ids: Set<PeerID>, named peer: PeerID, acceptingLoss: Bool) throws(Refusal)
-    {
+    func checkRemoval(
+        of ids: Set<PeerID>, named peer: PeerID, acceptingLoss: Bool, acceptingWeaker: Bool
+    ) throws(Refusal) {
         var (copyCount, reservedByteCount) = (0, 0)
         for record in ids.compactMap({ peers[$0] }) {
             copyCount += record.copyCount
             reservedByteCount.addClamping(record.reservedByteCount)
         }
+        let isFree = enforcesGuard && !acceptingWeaker ? areDrained(ids) : areSpare(ids)
         // A reservation is a promise to an open upload: it ends or is moved by its coordinator.
-        guard reservedByteCount == 0, copyCount == 0 || acceptingLoss || areSpare(ids) else {
+        guard reservedByteCount == 0, copyCount == 0 || acceptingLoss || isFree else {
             throw .peerHoldsShards(peer, copies: copyCount, reservedByteCount: reservedByteCount)
         }
         let isWorking = ids.contains {

@@ -123,7 +123,7 @@ extension PinsetState {
 
     private func placementFindings() -> [String] {
         var expected = PlacementIndex()
-        expected.setSites(holders.map(\.site), failureDomain: declaredFailureDomain)
+        expected.setSites(holders.map(\.site), in: declaredFailureDomain, rankedBy: ranking)
         for number in shards.numbers {
             guard let shard = shards[shards.description(of: number).cid] else { continue }
             let group = expected.group(

@@ -94,10 +94,10 @@ extension PinsetState {
         catalog.loadedIndex = appliedIndex
         logTime = try fields.take("time")
         let rules = try fields.takeCount("rules")
-        guard rules <= AllocationRules.sharingHostsWithShares else {
+        guard rules <= AllocationRules.newest else {
             throw .newerVersion(
                 what: "placement rules", found: UInt64(rules),
-                newest: UInt64(AllocationRules.sharingHostsWithShares))
+                newest: UInt64(AllocationRules.newest))
         }
         lastGeneration = try fields.takeCount("generation")
         let limit = try fields.takeCount("requestLimit")

@@ -43,6 +43,14 @@ extension PinsetState {
         for user in Set(retiring.flatMap { uses(of: $0).map(\.upload) }).subtracting(replaced) {
             guard isUnused(user, after: plan) else { throw .compactionOutdated }
         }
+        if enforcesGuard, !retiring.isEmpty {
+            let old = replaced.union(layers.flatMap { uploads[$0.upload]?.options.sources ?? [] })
+            let written = Set(ended.flatMap { shardCIDs(ofUpload: $0.0) })
+                .subtracting(old.flatMap(shardCIDs(ofUpload:)))
+            guard keepsProtection(replacing: retiring, with: Array(written)) else {
+                throw .compactionOutdated
+            }
+        }
         // Uploads that end in one command end in the order of their IDs, as after a restart.
         for (id, shardCount) in ended.sorted(by: <) {
             truncate(id, to: shardCount)

@@ -36,7 +36,7 @@ extension PinsetState {
     func pendingConversions(
         lost: Set<PeerID>, ignoring ignores: @escaping (RepairLine) -> Bool = { _ in false }
     ) -> [Assignment<Conversion>] {
-        let groups = groupsNeedingAttention(lost: lost).filter { sample(of: $0).isConverting }
+        let groups = groupsNeedingRepair(lost: lost).filter { sample(of: $0).isConverting }
         if groups.isEmpty { return [] }
         let repairers = activeRepairers
         let isWanted = { (task: Assignment<Conversion>) in !ignores(task.line) }
@@ -49,14 +49,18 @@ extension PinsetState {
                 return [Assignment(work: Conversion(shard: shard, step: next.step), line: line)]
             }
         }
-        let retirements = find { retirement(of: $0) }
+        let retirements = find { shard in
+            retirement(of: shard).flatMap { awaitsSpread(shard) ? nil : $0 }
+        }
         return retirements + find { newForm(of: $0, lost: lost, repairers: repairers) }
     }
 
     mutating func retireForms(_ cid: CID, keeping scheme: ErasureScheme?) throws(Refusal) -> Outcome
     {
         guard let shard = shards[cid], shard.isConverting else { return .done }
-        guard retirement(of: shard)?.step == .retire(keeping: scheme) else {
+        guard retirement(of: shard)?.step == .retire(keeping: scheme),
+            !(enforcesGuard ? awaitsSpread(shard) : awaitsSpreadInVersion4(shard))
+        else {
             throw .badArgument(
                 "shard \(cid) is not complete in its required form, or an upload is using it")
         }
@@ -84,7 +88,7 @@ extension PinsetState {
 
     private func retirement(of shard: ShardRecord) -> Plan? {
         // An upload that aborts must leave the shard as it found it.
-        guard !placement(of: shard).isInOpenUpload, !awaitsSpread(shard) else { return nil }
+        guard !placement(of: shard).isInOpenUpload else { return nil }
         guard let scheme = shard.redundancy.scheme else {
             let holders = goodHolders(of: shard)
             guard !holders.isEmpty, !isShort(shard, among: peersThatCount(without: downPeers))

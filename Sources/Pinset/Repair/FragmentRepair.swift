@@ -30,7 +30,7 @@ extension PinsetState {
         let (offline, repairers) = (downPeers.union(lost), activeRepairers)
         let isWanted = { (task: Assignment<FragmentRepair>) in !ignores(task.line) }
         return findWork(
-            in: groupsNeedingAttention(lost: lost), lost: lost, limit: Self.repairWindow,
+            in: groupsNeedingRepair(lost: lost), lost: lost, limit: Self.repairWindow,
             isWanted: isWanted
         ) { files in
             let shard = files[0]

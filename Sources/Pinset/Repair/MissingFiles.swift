@@ -16,7 +16,7 @@ extension PinsetState {
     package func missingFiles(lost: Set<PeerID>) -> MissingFiles {
         let counted = peersThatCount(without: lost)
         var missing = MissingFiles()
-        for group in groupsNeedingAttention(lost: lost) where group.placement.wantsRepair {
+        for group in groupsNeedingRepair(lost: lost) where group.placement.wantsRepair {
             let (shard, shardCount) = (sample(of: group), group.members.count)
             guard strength(of: shard, offline: lost) > 0 else { continue }
             let meanSize = group.total.fileByteCount / shardCount

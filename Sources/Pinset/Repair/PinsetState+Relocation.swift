@@ -9,20 +9,16 @@ package struct Relocation: Equatable, Sendable {
     package let cause: PlacementCause
 }
 
-/// Moves files that lie outside their allocations, or share a host or zone without need.
+/// Moves files that lie outside their allocations, or whose shard could survive more failures.
 extension PinsetState {
-    /// The next files that each holder is to copy to a better place.
-    ///
-    /// - Parameter avoided: Targets that failed recently. They are chosen only if no other is as good.
-    package func relocations(
-        _ search: RepairSearch, avoiding avoided: Set<PeerID> = []
-    ) -> [PeerID: [Relocation]] {
-        let misplaced = irregularFiles(search, actor: copier) { file in
-            isLasting(file.description.cid) && improvement(of: file, lost: search.lost) != nil
-        }
-        return misplaced.mapValues { files in
-            files.compactMap { relocation(of: $0, lost: search.lost, avoiding: avoided) }
-        }
+    /// A file to copy, and its equally good targets.
+    typealias RelocationStep = (file: ShardRecord, improvement: PlacementRule.Improvement)
+
+    /// The next file that each holder is to copy to a better place. It examines every misplaced
+    /// shard, so a daemon uses a `RelocationScan` instead.
+    package func relocations(_ search: RepairSearch) -> [PeerID: [Relocation]] {
+        var scan = RelocationScan(examinationLimit: .max)
+        return scan.next(search, avoiding: [], in: self).mapValues { [$0] }
     }
 
     /// Whether a file stays long enough to be worth moving. A resumable upload can take days, and must
@@ -34,46 +30,52 @@ extension PinsetState {
             }
     }
 
-    private func relocation(
-        of file: ShardRecord, lost: Set<PeerID>, avoiding avoided: Set<PeerID>
-    ) -> Relocation? {
-        guard let step = improvement(of: file, lost: lost) else { return nil }
+    /// - Parameter avoided: Targets that failed recently. They are chosen only if no other is as good.
+    func relocation(taking step: RelocationStep, avoiding avoided: Set<PeerID>) -> Relocation? {
         func rank(_ target: PeerID) -> (Int, Double) {
             (avoided.contains(target) ? 1 : 0, peers[target]?.fill ?? 1)
         }
-        return step.targets.min { rank($0) < rank($1) }.map { target in
+        return step.improvement.targets.min { rank($0) < rank($1) }.map { target in
             Relocation(
-                shard: file.description.cid, to: target,
+                shard: step.file.description.cid, to: target,
                 cause: PlacementCause(
-                    step.isForAllocations ? .allocations : .spread,
-                    from: holder(of: file, replacedBy: target)))
+                    step.improvement.isForAllocations ? .allocations : .spread,
+                    from: holder(of: step.file, replacedBy: target)))
         }
     }
 
-    /// The next step for a file's shard, if that step copies this file.
-    private func improvement(
-        of file: ShardRecord, lost: Set<PeerID>
-    ) -> PlacementRule.Improvement? {
-        guard let shard = shards[file.fragmentOf?.shard ?? file.description.cid],
-            !shard.isConverting
-                || file.fragmentOf?.scheme == shard.redundancy.scheme && awaitsSpread(shard),
-            !isShort(file, among: peersThatCount(without: lost))
-        else { return nil }
-        let all = files(of: shard)
+    /// The next step for a shard, if a holder has space for it now.
+    ///
+    /// - Parameter files: The `files(of:)` the shard, which a search may have resized.
+    func relocationStep(for files: [ShardRecord], lost: Set<PeerID>) -> RelocationStep? {
         // A holder that is down may return, and a pending drop changes the best step.
-        let isWaiting = all.contains { other in
-            other.copies.contains { peers[$0.peer]?.isUp == false && !lost.contains($0.peer) }
-                || hasSurplus(other)
+        let isWaiting = files.contains { file in
+            file.copies.contains { peers[$0.peer]?.isUp == false && !lost.contains($0.peer) }
+                || hasSurplus(file)
         }
-        guard !isWaiting else { return nil }
-        let form = all.filter { $0.fragmentOf?.scheme == file.fragmentOf?.scheme }
-        let step = rule(for: file, counting: \.isReliable).improvement { number in
-            guard var other = file.fragmentOf == nil ? file : form.dropFirst(number).first
-            else { return [] }
-            // A search probes a group with resized files.
-            other.description.fileByteCount = file.description.fileByteCount
-            return peersWithSpace(for: other).map(\.site)
+        guard !isWaiting, let step = relocationStep(for: files, to: sitesWithSpace) else {
+            return nil
         }
-        return step?.number == file.fileNumber ? step : nil
+        // So does a missing file.
+        let (scheme, counted) = (step.file.fragmentOf?.scheme, peersThatCount(without: lost))
+        let form = files.filter { $0.fragmentOf?.scheme == scheme }
+        return form.contains { isShort($0, among: counted) } ? nil : step
+    }
+
+    /// - Parameter eligible: The holders that can store a file.
+    func relocationStep(for files: [ShardRecord], to eligible: (ShardRecord) -> [Site])
+        -> RelocationStep?
+    {
+        let shard = files[0]
+        let form = files.filter { $0.fragmentOf?.scheme == shard.redundancy.scheme }
+        guard let first = form.first, !shard.isConverting || awaitsSpread(shard),
+            let improvement = rule(for: first, counting: \.isReliable)
+                .improvement(among: { form.indices.contains($0) ? eligible(form[$0]) : [] })
+        else { return nil }
+        return (form[improvement.number], improvement)
+    }
+
+    private func sitesWithSpace(for file: ShardRecord) -> [Site] {
+        peersWithSpace(for: file).map(\.site)
     }
 }

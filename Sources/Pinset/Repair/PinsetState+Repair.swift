@@ -22,8 +22,7 @@ extension PinsetState {
             isShort(file, among: counted) ? copier(of: file) : nil
         }
         func canCopy(_ file: ShardRecord) -> Bool {
-            isNeeded(file.description.cid)
-                && !peersForAnotherCopy(of: file, lost: search.lost).isEmpty
+            isNeeded(file.description.cid) && hasTarget(for: file, lost: search.lost)
         }
         let own = irregularFiles(search, actor: responsible, where: canCopy)
         return search.collect { holder in
@@ -58,12 +57,12 @@ extension PinsetState {
             let line = RepairLine(file: file.description.cid, holders: able.map(\.peer))
             guard isJoined(line), isNeeded(line.file),
                 hasGood
-                    ? !peersForAnotherCopy(of: file, lost: lost).isEmpty
+                    ? hasTarget(for: file, lost: lost)
                     : needsMending(file, lost: lost)
             else { return nil }
             return line
         }
-        let groups = groupsNeedingAttention(lost: lost).filter { group in
+        let groups = groupsNeedingRepair(lost: lost).filter { group in
             files(of: sample(of: group)).contains { $0.copies.count > 1 }
         }
         let copies = findWork(in: groups, lost: lost, limit: Self.repairWindow) {
@@ -104,7 +103,7 @@ extension PinsetState {
         func useless(_ file: ShardRecord) -> [PeerCopy] {
             let damaged = file.copies.filter { !$0.isGood }
             let isShort = isShort(file, among: counted)
-            let isStuck = isShort && peersForAnotherCopy(of: file, lost: lost).isEmpty
+            let isStuck = isShort && !hasTarget(for: file, lost: lost)
             return damaged.filter { !isShort || isStuck && peers[$0.peer]?.isReliable == true }.map
             {
                 PeerCopy(shard: file.description.cid, peer: $0.peer, generation: $0.generation)
@@ -119,7 +118,7 @@ extension PinsetState {
     /// How the copies are doing that a peer sees to: shards that it is to copy, whether there is room or not, and
     /// damaged copies of its own.
     package func copyFigures(of peer: PeerID) -> (short: Int, damaged: Int) {
-        let groups = groupsNeedingAttention(lost: []).filter { $0.placement.kind == .data }
+        let groups = groupsNeedingRepair(lost: []).filter { $0.placement.kind == .data }
         let damaged = groups.filter {
             $0.placement.files.contains { $0.peer == peer && !$0.isGood }
         }
@@ -133,7 +132,7 @@ extension PinsetState {
     /// The shards that await a replica, a fragment or a conversion. One holder counts each.
     package func repairBacklog(of holders: Set<PeerID>, lost: Set<PeerID>) -> Int {
         let counted = peersThatCount(without: lost)
-        return shardCount(in: groupsNeedingAttention(lost: lost), countedBy: holders) {
+        return shardCount(in: groupsNeedingRepair(lost: lost), countedBy: holders) {
             $0.isConverting || lacksFile($0, among: counted)
         }
     }
@@ -221,6 +220,16 @@ extension PinsetState {
         return targets(for: file, under: rule, among: eligible)
     }
 
+    /// Whether `peersForAnotherCopy` finds any, without ranking them.
+    func hasTarget(for file: ShardRecord, lost: Set<PeerID>) -> Bool {
+        let demands = demands(on: file)
+        let able = peersWithSpace(for: file)
+        let eligible =
+            isOnDownServer(file, lost: lost)
+            ? repairRule(for: file, among: able, lost: lost).eligible : able.map(\.site)
+        return eligible.contains { site in demands.contains { $0.allows(site) } }
+    }
+
     /// The rule for a missing file, and those of the holders that repair may use for it now.
     ///
     /// - Parameter planned: Other fragments of the shard that are about to be rebuilt.
@@ -250,12 +259,14 @@ extension PinsetState {
     /// The peers that could store another copy of a file, regardless of allocations and zones.
     func peersWithSpace(for file: ShardRecord) -> [PeerRecord] {
         let (taken, isDrained) = (siblingDomains(of: file), isDrained(file))
-        return holders.filter {
-            // Replacing a corrupt fragment adds none to a host that a changed label has crowded.
-            let keepsSpread = !taken.contains(domain(of: $0.peer)) || file.copy(on: $0.peer) != nil
-            return $0.isReliable && !file.hasGoodCopy(on: $0.peer) && keepsSpread
-                && (isDrained ? $0.spareByteCount : $0.freeByteCount)
+        return sortedPeers.compactMap { id in
+            guard let holder = peers[id], holder.storesShards, holder.isReliable,
+                (isDrained ? holder.spareByteCount : holder.freeByteCount)
                     >= file.description.fileByteCount
+            else { return nil }
+            // Replacing a corrupt fragment adds none to a host that a changed label has crowded.
+            if let copy = file.copy(on: id) { return copy.isGood ? nil : holder }
+            return taken.contains(failureDomain.domain(of: holder.site)) ? nil : holder
         }
     }
 
@@ -278,9 +289,7 @@ extension PinsetState {
     /// The same for single holders.
     package func areSpare(_ ids: Set<PeerID>) -> Bool {
         let counted = peersThatCount(without: downPeers.union(ids))
-        // Indexes are derived, so they never keep a peer in the cluster.
-        let groups = placements.groups { $0.kind == .data && !ids.isDisjoint(with: $0.holders) }
-        return !groups.contains { group in
+        return !dataGroups(on: ids).contains { group in
             files(of: sample(of: group)).contains {
                 !ids.isDisjoint(with: $0.copies.map(\.peer))
                     && isShort($0, among: counted, leaving: ids)

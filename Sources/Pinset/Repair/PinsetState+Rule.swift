@@ -12,7 +12,7 @@ extension PinsetState {
         for file: ShardRecord, replacing source: PeerID? = nil,
         counting counts: (PeerRecord) -> Bool
     ) -> PlacementRule {
-        let shard = file.fragmentOf.flatMap { shards[$0.shard] } ?? file
+        let shard = shard(of: file)
         let coding = file.fragmentOf.flatMap { shard.coding($0.scheme) }
         return rule(for: shard, coding: coding, replacing: source, counting: counts)
     }
@@ -38,7 +38,8 @@ extension PinsetState {
             fileByteCount: file.description.fileByteCount, in: failureDomain)
         let preferred = Shares.targets(
             for: form, storedOn: rule.files.compactMap { peers[$0.site.peer]?.capacity },
-            among: eligible.filter(demands[0].allows).compactMap { peers[$0.peer]?.capacity })
+            among: eligible.filter(demands[0].allows).compactMap { peers[$0.peer]?.capacity },
+            by: ranking)
         return rule.targets(
             for: file.fileNumber, among: eligible.filter { preferred?.contains($0.peer) ?? true })
     }
@@ -69,12 +70,16 @@ extension PinsetState {
         _ shard: ShardRecord, for demand: PlacementDemand, minimum: Int = 1, offline: Set<PeerID>
     ) -> Bool {
         guard shard.fragmentOf == nil else { return false }
-        if placements.isRegular(shard),
-            offline.isEmpty
-                || placements.placement(of: shard).map({ offline.isDisjoint(with: $0.holders) })
-                    == true
+        if let group = shard.group.flatMap({ placements[$0] }),
+            offline.isEmpty || offline.isDisjoint(with: group.placement.holders)
         {
-            return false
+            if case .regular = group.standing { return false }
+            // The index has judged the group for its own demands, among all holders.
+            if case .crowded(let protection) = group.standing, protection.holders >= minimum,
+                group.placement.demands == [demand], spread.sites.count == placements.sites.count
+            {
+                return true
+            }
         }
         let replicas = shard.copies.count { $0.isGood && !offline.contains($0.peer) }
         let strengths = [replicas] + shard.codings.map { strength(ofCoding: $0, offline: offline) }
@@ -87,19 +92,26 @@ extension PinsetState {
         counting counts: (PeerRecord) -> Bool
     ) -> PlacementRule {
         var files: [PlacementRule.File] = []
+        var hasOtherFiles = shard.isConverting
         for record in coding.map(fragments) ?? [shard] {
             for copy in record.copies where copy.isGood {
-                guard let holder = peers[copy.peer], counts(holder) else { continue }
+                guard let holder = peers[copy.peer], counts(holder) else {
+                    hasOtherFiles = true
+                    continue
+                }
                 let isReplaced = clusterVersion >= 8 && copy.peer == source ?? record.replacedHolder
                 files.append(
                     PlacementRule.File(
                         holder.site, number: record.fileNumber, isReplaced: isReplaced))
             }
         }
+        // Only fragments in several zones have a choice of goals.
+        let needsListed = hasOtherFiles && coding != nil && spread.topology.hasZones
         return PlacementRule(
             files: files, scheme: coding?.scheme, demands: demands(on: shard),
-            members: placements.sites.filter { peers[$0.peer]?.isDraining == false },
-            failureDomain: failureDomain, exchangesFragments: clusterVersion >= 8)
+            members: spread.topology, ranking: ranking, exchangesFragments: clusterVersion >= 8,
+            listedTolerance: needsListed ? ListedFiles(of: shard, in: self).tolerance(.listed) : nil
+        )
     }
 }
 

@@ -20,14 +20,27 @@ extension PinsetState {
 
     package func hasSurplus(_ file: ShardRecord) -> Bool { !surplusHolders(of: file).isEmpty }
 
+    /// Whether the state accepts `dropSurplus`.
+    func acceptsDrop(of file: ShardRecord, on holder: PeerID) -> Bool {
+        guard clusterVersion >= 3 else { return hasSurplusInVersion2(file) }
+        return (enforcesGuard ? surplusHolders(of: file) : unneededHolders(of: file)).contains(
+            holder)
+    }
+
     /// The peers of which any one can drop its copy of a file.
     func surplusHolders(of file: ShardRecord) -> [PeerID] {
-        guard file.copies.count > 1, clusterVersion >= 3 || hasSurplusInVersion2(file) else {
-            return []
+        let unneeded = unneededHolders(of: file)
+        guard !unneeded.isEmpty else { return [] }
+        let shard = shard(of: file)
+        func canRelease(_ holder: PeerID) -> Bool {
+            keepsProtection(shard) { $0.isCopy(of: file, on: holder) }
         }
-        return surplusHolders(
-            of: file, count: goodHolders(of: file).count,
-            under: rule(for: file, counting: \.isReliable))
+        let released = unneeded.filter(canRelease)
+        guard released.isEmpty, enforcesGuard, file.replacedHolder != nil else { return released }
+        // The guard refuses a move that a rebalance has copied, so the new copy is dropped instead.
+        let others = goodHolders(of: file).filter { !file.recentHolders.contains($0) }
+        guard others.count >= file.redundancy.targetStrength else { return [] }
+        return goodHolders(of: file).filter { !others.contains($0) && canRelease($0) }
     }
 
     /// The holder that would drop its copy of a file after `target` has received one.
@@ -42,7 +55,7 @@ extension PinsetState {
         guard let site = peers[target]?.site else { return nil }
         let rule = rule(for: file, replacing: source, counting: \.isReliable)
             .adding(PlacementRule.File(site, number: file.fileNumber))
-        let surplus = surplusHolders(of: file, count: goodHolders(of: file).count + 1, under: rule)
+        let surplus = unneededHolders(of: file, count: goodHolders(of: file).count + 1, under: rule)
         return rule.leastNeeded(of: surplus, recent: [target], fill: fill ?? currentFill)
     }
 
@@ -55,14 +68,27 @@ extension PinsetState {
 
     private func currentFill(of peer: PeerID) -> Double { peers[peer]?.fill ?? 1 }
 
+    /// The holders that the placement rule can do without. It counts only reliable holders.
+    private func unneededHolders(of file: ShardRecord) -> [PeerID] {
+        guard file.copies.count > 1, clusterVersion >= 3 || hasSurplusInVersion2(file) else {
+            return []
+        }
+        return unneededHolders(
+            of: file, count: goodHolders(of: file).count,
+            under: rule(for: file, counting: \.isReliable))
+    }
+
     /// A misplaced file stays until the one that replaces it exists.
-    private func surplusHolders(
-        of file: ShardRecord, count: Int, under rule: PlacementRule
+    private func unneededHolders(
+        of file: ShardRecord, count: Int, under rule: @autoclosure () -> PlacementRule
     ) -> [PeerID] {
-        let wanted = max(1, wantedCount(of: file, among: peersThatCount(without: [])))
-        guard count > wanted,
-            count > file.redundancy.targetStrength || !rule.lacksFile(file.fileNumber)
-        else { return [] }
+        guard count > 1, count > wantedCount(of: file, among: peersThatCount(without: [])) else {
+            return []
+        }
+        let rule = rule()
+        guard count > file.redundancy.targetStrength || !rule.lacksFile(file.fileNumber) else {
+            return []
+        }
         return rule.surplusHolders(of: file.fileNumber)
     }
 }

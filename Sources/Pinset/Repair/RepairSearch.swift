@@ -114,7 +114,7 @@ extension PinsetState {
         where isIncluded: (ShardRecord) -> Bool = { _ in true }
     ) -> [PeerID: [ShardRecord]] {
         var groups: [PeerID: [PlacementGroup]] = [:]
-        for group in groupsNeedingAttention(lost: search.lost) {
+        for group in groupsNeedingRepair(lost: search.lost) {
             let actors = files(of: sample(of: group)).compactMap(actor)
             for holder in search.holders.intersection(actors) {
                 groups[holder, default: []].append(group)

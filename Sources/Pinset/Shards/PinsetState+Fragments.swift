@@ -52,7 +52,8 @@ extension PinsetState {
         // Mixing two placements could put two fragments on one host, so the more complete one wins.
         // On a tie the new one wins, because its files have just been verified.
         let replacing = coded.receipts.count >= held + (clusterVersion >= 3 ? 0 : 1)
-        let surplus = accept(coded, as: reservation, replacing: replacing)
+        let accepted = replacing ? receiptsToAccept(of: coded, as: reservation) : []
+        let surplus = accept(coded, as: reservation, keeping: accepted)
         if options.purpose == .repair(cid) {
             completeRepair(id)
         } else {
@@ -82,27 +83,48 @@ extension PinsetState {
         setCodings(codings + [coding], of: cid)
     }
 
+    /// A new fragment displaces the stored one in its failure domain. If the guard refuses that, only
+    /// the new fragments that displace none are kept.
+    private func receiptsToAccept(of coded: CodedShard, as reservation: Reservation) -> [Receipt] {
+        guard enforcesGuard, let shard = shards[coded.shard.cid],
+            let scheme = shards[coded.fragments[0].cid]?.fragmentOf?.scheme
+        else { return coded.receipts }
+        let before = ListedFiles(of: shard, in: self)
+        let taken = Set(before.entries.filter { $0.scheme == scheme }.map { domain(of: $0.holder) })
+        let domains = Set(coded.receipts.map { domain(of: $0.peer) })
+        guard !taken.isDisjoint(with: domains) else { return coded.receipts }
+        var after = before.removing {
+            $0.scheme == scheme && domains.contains(domain(of: $0.holder))
+        }
+        for receipt in coded.receipts {
+            guard let number = reservation.fragmentNumber(of: receipt.peer),
+                let fragment = shards[coded.fragments[number].cid], let holder = peers[receipt.peer]
+            else { continue }
+            after.add(fragment, on: holder)
+        }
+        if releaseGuard(for: shard).allows(before, toBecome: after) { return coded.receipts }
+        return coded.receipts.filter { !taken.contains(domain(of: $0.peer)) }
+    }
+
     /// - Returns: The peers whose new files are not needed.
     private mutating func accept(
-        _ coded: CodedShard, as reservation: Reservation, replacing: Bool
+        _ coded: CodedShard, as reservation: Reservation, keeping kept: [Receipt]
     ) -> [PeerID] {
-        let hosts = Set(coded.receipts.map { domain(of: $0.peer) })
+        let hosts = Set(kept.map { domain(of: $0.peer) })
         var surplus: [PeerID] = []
         for (number, fragment) in coded.fragments.enumerated() {
             let receipts = coded.receipts.filter {
                 reservation.fragmentNumber(of: $0.peer) == number
             }
             surplus += accept(
-                receipts, of: fragment.cid, keeping: replacing ? receipts : [],
+                receipts, of: fragment.cid, keeping: receipts.filter(kept.contains),
                 decision: reservation.decision)
             for copy in shards[fragment.cid]?.copies ?? []
-            where replacing && copy.peer != receipts.first?.peer
-                && hosts.contains(domain(of: copy.peer))
-            {
+            where copy.peer != receipts.first?.peer && hosts.contains(domain(of: copy.peer)) {
                 removeCopy(copy, of: fragment.cid)
             }
         }
-        if replacing { updateShard(coded.shard.cid) { $0.decision = reservation.decision } }
+        if !kept.isEmpty { updateShard(coded.shard.cid) { $0.decision = reservation.decision } }
         return surplus
     }
 

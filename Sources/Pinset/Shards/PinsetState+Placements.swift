@@ -132,8 +132,8 @@ extension PinsetState {
     // MARK: - Samples
 
     func sample(of group: PlacementGroup) -> ShardRecord {
-        guard let member = group.members.first, let shard = shards[cid(of: member)] else {
-            preconditionFailure("a placement group has at least one shard")
+        guard let shard = shards[firstShard(of: group)] else {
+            preconditionFailure("a numbered shard has a record")
         }
         return shard
     }
@@ -175,6 +175,23 @@ extension PinsetState {
     }
 
     func cids(in group: PlacementGroup) -> [CID] { group.members.map(cid(of:)) }
+
+    func firstShard(of group: PlacementGroup) -> CID {
+        guard let member = group.members.first else {
+            preconditionFailure("a placement group has at least one shard")
+        }
+        return cid(of: member)
+    }
+
+    func lazyShards(in group: PlacementGroup) -> AnySequence<CID> {
+        AnySequence(group.members.lazy.map(cid(of:)))
+    }
+
+    /// The smallest first.
+    func shardsBySize(in group: PlacementGroup) -> AnySequence<CID> {
+        let sized = group.members.map { (shards.description(of: $0.number).fileByteCount, $0) }
+        return AnySequence(sized.sorted(by: <).lazy.map { cid(of: $0.1) })
+    }
 
     private func cid(of member: PlacementGroup.Member) -> CID {
         shards.description(of: member.number).cid
@@ -233,10 +250,17 @@ extension PinsetState {
         Set(Set(groups.flatMap(\.uses.keys)).flatMap { roots(ofLayer: $0) })
     }
 
-    func groupsNeedingAttention(lost: Set<PeerID>) -> [PlacementGroup] {
-        let unreliable = peers.values.filter { !$0.isReliable }.map(\.peer)
-        return placements.irregularGroups(orOn: lost.union(unreliable))
+    /// The shards that may lack a file, have one too many, or have the wrong form.
+    func groupsNeedingRepair(lost: Set<PeerID>) -> [PlacementGroup] {
+        placements.irregularGroups(orOn: lost.union(unreliableHolders))
     }
+
+    /// The same, and those that only need to be spread.
+    func groupsNeedingAttention(lost: Set<PeerID>) -> [PlacementGroup] {
+        placements.deviatingGroups(orOn: lost.union(unreliableHolders))
+    }
+
+    private var unreliableHolders: [PeerID] { peers.values.filter { !$0.isReliable }.map(\.peer) }
 }
 
 /// Selects a page of CIDs that arrive in any order.

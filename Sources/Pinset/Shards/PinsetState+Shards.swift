@@ -151,10 +151,7 @@ extension PinsetState {
         guard let index = try copyIndex(peer, cid, generation, isGood: true),
             let shard = shards[cid]
         else { return .done }
-        guard
-            clusterVersion >= 3
-                ? surplusHolders(of: shard).contains(peer) : hasSurplusInVersion2(shard)
-        else {
+        guard acceptsDrop(of: shard, on: peer) else {
             throw .badArgument("shard \(cid) needs all the copies that it has")
         }
         removeCopy(shard.copies[index], of: cid)

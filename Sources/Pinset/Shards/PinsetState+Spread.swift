@@ -19,9 +19,10 @@ extension PinsetState {
         let countsPeers = clusterVersion >= 5
         guard
             sites != spread.sites || failureDomain != spread.failureDomain
-                || countsPeers != spread.countsPeers
+                || countsPeers != spread.countsPeers || ranking != spread.ranking
         else { return }
-        spread = Spread(sites: sites, failureDomain: failureDomain, countsPeers: countsPeers)
+        spread = Spread(
+            sites: sites, failureDomain: failureDomain, countsPeers: countsPeers, ranking: ranking)
         updateSharedShards()
     }
 
@@ -45,7 +46,13 @@ extension PinsetState {
     /// Whether a converting shard must keep its previous form until repair has spread the new one,
     /// which was written while a host was down or full.
     func awaitsSpread(_ shard: ShardRecord) -> Bool {
-        guard clusterVersion >= 4 else { return false }
+        awaitsSpreadInVersion4(shard)
+            || !keepsProtection(shard) { $0.scheme != shard.redundancy.scheme }
+    }
+
+    /// The condition that the state enforces before it has the guard.
+    func awaitsSpreadInVersion4(_ shard: ShardRecord) -> Bool {
+        guard clusterVersion >= 4, !enforcesGuard else { return false }
         let forms = Array(zip([nil] + shard.codings.map(\.scheme), rules(for: shard, offline: [])))
         guard let new = forms.first(where: { $0.0 == shard.redundancy.scheme })?.1 else {
             return false
@@ -57,6 +64,7 @@ extension PinsetState {
     /// Whether a root's current layout survives as many host and zone failures as another of its
     /// layouts, or else as many as its claims ask for.
     func isSpread(_ pin: RootRecord, asWellAs other: ShardLayout) -> Bool {
+        if enforcesGuard { return keepsProtection(of: pin, without: other) }
         guard clusterVersion >= 4 else { return true }
         func least(_ layout: ShardLayout) -> (hosts: Int, zones: Int) {
             samples(ofUpload: layout.upload).map { domainStrength(of: $0.shard, offline: []) }

@@ -15,6 +15,15 @@ struct Protection: Hashable, Sendable {
     let zones: Int
 }
 
+/// How a placement protects its shards while its holders are up and not draining.
+enum Standing: Equatable, Sendable {
+    /// It needs no work.
+    case regular(Protection)
+    /// It has exactly the files that it needs, on allowed holders, but could survive more failures.
+    case crowded(Protection)
+    case irregular
+}
+
 /// Everything about a shard, except its size, that health, repair and quotas depend on.
 ///
 /// Queries evaluate their conditions on one shard per placement. A condition may therefore read only
@@ -62,16 +71,19 @@ struct Placement: Hashable, Sendable {
     var files: [File] { replicas + codings.flatMap { $0.fragments.joined() } }
     var holders: [PeerID] { files.map(\.peer) }
 
-    /// `nil` unless the shard needs no work as long as its holders are up and not draining.
-    ///
-    /// - Parameter members: By ID.
-    func regularProtection(among members: [Site], in failureDomain: FailureDomain) -> Protection? {
-        let stored = redundancy.scheme == nil ? [replicas] : codings.first?.fragments ?? []
+    /// Whether it has exactly the files that its redundancy wants, and all are intact.
+    var isComplete: Bool {
         let files = self.files
-        guard files.count == redundancy.targetFileCount, files.allSatisfy(\.isGood),
-            codings.map(\.scheme) == [redundancy.scheme].compactMap(\.self),
-            redundancy.scheme == nil || stored.count == files.count
-        else { return nil }
+        return files.count == redundancy.targetFileCount && files.allSatisfy(\.isGood)
+            && codings.map(\.scheme) == [redundancy.scheme].compactMap(\.self)
+            && codings.allSatisfy { $0.fragments.count == files.count }
+    }
+
+    /// - Parameter topology: Its sites are ordered by ID.
+    func standing(among topology: Topology, rankedBy ranking: Ranking) -> Standing {
+        let members = topology.sites
+        let stored = redundancy.scheme == nil ? [replicas] : codings.first?.fragments ?? []
+        guard isComplete, !demands.isEmpty else { return .irregular }
         let placed = stored.enumerated().flatMap { number, copies in
             copies.compactMap { copy -> PlacementRule.File? in
                 let index = members.partitionPoint { $0.peer < copy.peer }
@@ -80,13 +92,16 @@ struct Placement: Hashable, Sendable {
             }
         }
         let rule = PlacementRule(
-            files: placed, scheme: redundancy.scheme, demands: demands, members: members,
-            failureDomain: failureDomain)
-        if demands.isEmpty || demands.contains(where: { rule.isMisplaced(for: $0.atTarget) }) {
-            return nil
-        }
+            files: placed, scheme: redundancy.scheme, demands: demands, members: topology,
+            ranking: ranking)
         let strength = rule.strength
-        return Protection(
+        let protection = Protection(
             holders: redundancy.targetStrength, hosts: strength.hosts, zones: strength.zones)
+        guard demands.contains(where: { rule.isMisplaced(for: $0.atTarget) }) else {
+            return .regular(protection)
+        }
+        let isAllowed = placed.allSatisfy { file in demands.allSatisfy { $0.allows(file.site) } }
+        return isAllowed && placed.count == redundancy.targetFileCount
+            ? .crowded(protection) : .irregular
     }
 }

@@ -41,14 +41,21 @@ struct PlacementGroup: Sendable {
 
     let id: PlacementIndex.GroupID
     let placement: Placement
-    /// That of each member while its holders are reliable; `nil` for an irregular placement.
-    fileprivate(set) var protection: Protection?
+    fileprivate(set) var standing: Standing
     /// Bounds on the members' file sizes. They do not shrink when a member leaves.
     fileprivate(set) var sizes: ClosedRange<Int>
     fileprivate(set) var members = SortedSet<Member>()
     fileprivate(set) var total = Tally()
     /// The members that each manifest references.
     fileprivate(set) var uses: [UploadID: Tally] = [:]
+
+    /// That of each member while its holders are up; `nil` for an irregular placement.
+    var protection: Protection? {
+        switch standing {
+        case .regular(let protection), .crowded(let protection): protection
+        case .irregular: nil
+        }
+    }
 
     fileprivate mutating func count(
         _ shard: ShardDescription, number: ShardTable.Number, uses own: [ShardUse], times: Int
@@ -88,7 +95,9 @@ struct PlacementTotals: Equatable, Sendable {
     }
 
     fileprivate mutating func countPinned(_ count: Int, in group: PlacementGroup) {
-        guard group.placement.isPinned, let protection = group.protection else { return }
+        guard group.placement.isPinned, case .regular(let protection) = group.standing else {
+            return
+        }
         let sum = (pinned[protection] ?? 0) + count
         pinned[protection] = sum == 0 ? nil : sum
     }
@@ -115,21 +124,27 @@ struct PlacementIndex: Sendable {
     private var ids: [Placement: GroupID] = [:]
     private var nextID = 0
     private var irregular: Set<GroupID> = []
+    private var crowded: Set<GroupID> = []
     private var unpinned: Set<GroupID> = []
     private var byHolder: [PeerID: Set<GroupID>] = [:]
     private(set) var totals = PlacementTotals()
 
-    /// The labels of all holders, by ID. With the domain, they decide which groups are misplaced.
-    private(set) var sites: [Site] = []
-    private(set) var failureDomain = FailureDomain.host
+    /// All holders, by ID. With the ranking, they decide which groups are misplaced.
+    private(set) var topology = Topology()
+    private var ranking = Ranking.crowding
 
-    mutating func setSites(_ sites: [Site], failureDomain: FailureDomain) {
-        guard sites != self.sites || failureDomain != self.failureDomain else { return }
-        (self.sites, self.failureDomain) = (sites, failureDomain)
-        (irregular, totals.pinned) = ([], [:])
+    var sites: [Site] { topology.sites }
+    var failureDomain: FailureDomain { topology.failureDomain }
+
+    mutating func setSites(_ sites: [Site], in domain: FailureDomain, rankedBy ranking: Ranking) {
+        guard sites != self.sites || domain != failureDomain || ranking != self.ranking else {
+            return
+        }
+        topology = Topology(sites, in: domain)
+        self.ranking = ranking
+        (irregular, crowded, totals.pinned) = ([], [], [:])
         for (id, var group) in byID {
-            group.protection = group.placement.regularProtection(among: sites, in: failureDomain)
-            if group.protection == nil { irregular.insert(id) }
+            group.standing = classify(group.placement, as: id)
             totals.countPinned(group.total.count, in: group)
             byID[id] = group
         }
@@ -144,11 +159,6 @@ struct PlacementIndex: Sendable {
         shard.group.flatMap { byID[$0]?.placement }
     }
 
-    /// Whether a shard needs no work as long as its holders are up and not draining.
-    func isRegular(_ shard: ShardRecord) -> Bool {
-        shard.group.map { !irregular.contains($0) } ?? false
-    }
-
     func groups(where isIncluded: (Placement) -> Bool) -> [PlacementGroup] {
         byID.values.filter { isIncluded($0.placement) }
     }
@@ -160,9 +170,30 @@ struct PlacementIndex: Sendable {
 
     var unpinnedGroups: [PlacementGroup] { unpinned.compactMap { byID[$0] } }
 
+    func groups(onAnyOf peers: Set<PeerID>) -> [PlacementGroup] { groups([], orOn: peers) }
+
     /// The shards that are irregular, or have a replica or fragment on one of `peers`.
     func irregularGroups(orOn peers: Set<PeerID>) -> [PlacementGroup] {
-        peers.reduce(into: irregular) { $0.formUnion(byHolder[$1] ?? []) }.compactMap { byID[$0] }
+        groups(irregular, orOn: peers)
+    }
+
+    /// The same, and the crowded shards.
+    func deviatingGroups(orOn peers: Set<PeerID>) -> [PlacementGroup] {
+        groups(irregular.union(crowded), orOn: peers)
+    }
+
+    private func groups(_ ids: Set<GroupID>, orOn peers: Set<PeerID>) -> [PlacementGroup] {
+        peers.reduce(into: ids) { $0.formUnion(byHolder[$1] ?? []) }.compactMap { byID[$0] }
+    }
+
+    private mutating func classify(_ placement: Placement, as id: GroupID) -> Standing {
+        let standing = placement.standing(among: topology, rankedBy: ranking)
+        switch standing {
+        case .regular: break
+        case .crowded: crowded.insert(id)
+        case .irregular: irregular.insert(id)
+        }
+        return standing
     }
 
     /// The group of a placement. A new one must receive a shard of the given size next.
@@ -170,10 +201,9 @@ struct PlacementIndex: Sendable {
         if let known = ids[placement] { return known }
         nextID += 1
         ids[placement] = nextID
-        let protection = placement.regularProtection(among: sites, in: failureDomain)
+        let standing = classify(placement, as: nextID)
         byID[nextID] = PlacementGroup(
-            id: nextID, placement: placement, protection: protection, sizes: size...size)
-        if protection == nil { irregular.insert(nextID) }
+            id: nextID, placement: placement, standing: standing, sizes: size...size)
         if !placement.isPinned { unpinned.insert(nextID) }
         for peer in placement.holders { byHolder[peer, default: []].insert(nextID) }
         return nextID
@@ -194,6 +224,7 @@ struct PlacementIndex: Sendable {
         }
         ids[group.placement] = nil
         irregular.remove(id)
+        crowded.remove(id)
         unpinned.remove(id)
         for peer in group.placement.holders { byHolder[peer]?.remove(id) }
     }
@@ -201,7 +232,8 @@ struct PlacementIndex: Sendable {
     /// Shard numbers are not compared, because they differ between processes.
     func hasSameContent(as other: PlacementIndex) -> Bool {
         byID.count == other.byID.count && sites == other.sites && totals == other.totals
-            && irregular.count == other.irregular.count && unpinned.count == other.unpinned.count
+            && irregular.count == other.irregular.count && crowded.count == other.crowded.count
+            && unpinned.count == other.unpinned.count
             && byID.values.allSatisfy { group in
                 guard let id = other.ids[group.placement], let twin = other.byID[id] else {
                     return false

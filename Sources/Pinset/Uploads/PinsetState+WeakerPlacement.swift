@@ -10,7 +10,7 @@ extension PinsetState {
         else { return }
         let found = Tolerance(of: chosen.compactMap { peers[$0]?.site }, scheme: policy.erasure)
         let best = UsableCapacity.Demand(
-            policy, shardByteCount: request.shardByteCount, in: failureDomain
+            policy, shardByteCount: request.shardByteCount, in: failureDomain, by: ranking
         )
         .bestTolerance(on: capacities.filter { !request.excluding.contains($0.peer) })
         if best.map(found.losesDomain) == true { throw .weakerPlacement }

@@ -1568,7 +1568,7 @@ paths:
       security: [{token: [read]}]
       responses:
         "200":
-          description: The planned moves and each peer's utilization before and after them. With disks, disks has the same figures for each, and moves have from_disk and to_disk.
+          description: The planned moves and each peer's utilization before and after them. With disks, disks has the same figures for each, and moves have from_disk and to_disk. tolerated_failures is what the weakest moved shard survives afterwards.
           content: {application/json: {schema: {type: object, required: ['on', least_bytes, moves, peers]}}}
         4XX: *failure
         5XX: *unable
@@ -1804,10 +1804,21 @@ paths:
       operationId: removePeer
       summary: Remove a peer from the cluster.
       security: [{token: [admin]}]
-      parameters: [{name: accept-loss, in: query, description: 'If true, remove the peer even if it holds the last replica of a shard', schema: {type: boolean}}]
+      parameters: [{name: accept-loss, in: query, description: 'If true, remove the peer even if it holds the last replica of a shard', schema: {type: boolean}}, &acceptWeaker {name: accept-weaker, in: query, description: 'If true, remove it although its copied files survive fewer server or zone failures than they could', schema: {type: boolean}}]
       responses: {"204": &done {description: The change was applied.}, 4XX: *failure, 5XX: *unable}
   /peers/{id}/drain:
     parameters: *peer
+    get:
+      tags: [peers]
+      operationId: previewPeerDrain
+      summary: Get what the data on a peer survives with it, and will survive without it.
+      security: [{token: [admin]}]
+      responses:
+        "200":
+          description: The weakest of its shards, or of those that will be weaker. after assumes enough space, and is -1 if too few holders remain. Both are absent if it stores no data.
+          content: {application/json: {schema: {type: object, properties: {before: {type: object}, after: {type: object}}}}}
+        4XX: *failure
+        5XX: *unable
     post:
       tags: [peers]
       operationId: drainPeer
@@ -1887,10 +1898,21 @@ paths:
       operationId: removeDisk
       summary: Remove a disk from the cluster. Fails while the cluster needs its files.
       security: [{token: [admin]}]
-      parameters: [{name: accept-loss, in: query, description: 'If true, remove the disk even if a shard cannot be restored without it', schema: {type: boolean}}]
+      parameters: [{name: accept-loss, in: query, description: 'If true, remove the disk even if a shard cannot be restored without it', schema: {type: boolean}}, *acceptWeaker]
       responses: {"204": *done, 4XX: *failure, 5XX: *unable}
   /disks/{id}/drain:
     parameters: *peer
+    get:
+      tags: [peers]
+      operationId: previewDiskDrain
+      summary: Get what the data on a disk survives with it, and will survive without it.
+      security: [{token: [admin]}]
+      responses:
+        "200":
+          description: The weakest of its shards, or of those that will be weaker. after assumes enough space, and is -1 if too few holders remain. Both are absent if it stores no data.
+          content: {application/json: {schema: {type: object, properties: {before: {type: object}, after: {type: object}}}}}
+        4XX: *failure
+        5XX: *unable
     post:
       tags: [peers]
       operationId: drainDisk
@@ -2395,6 +2417,7 @@ components:
         refused_bytes: {type: integer, description: The further space that cluster.refuse-weaker-placement excludes.}
         shard_bytes: {type: integer, description: The shard size that the figures assume. Present if the disks are too small for the usual one.}
         omits_offline_space: {type: boolean, description: Present if a server or disk is down.}
+        zone_alternative: {$ref: '#/components/schemas/ToleratedFailures', description: 'Present if new shards survive no zone, although they could at the cost of a server.'}
     ToleratedFailures:
       type: object
       description: Further failures that leave the data readable in the worst case. Absent if it is already unreadable.

@@ -56,7 +56,8 @@ struct DisksCommand: AsyncParsableCommand {
             commandName: "drain",
             abstract: "Stop placing shards on a disk and move its files to other disks.",
             discussion: """
-                The files of a failed disk are rebuilt from the other disks.
+                The files of a failed disk are rebuilt from the other disks. A working disk is not \
+                drained while a lack of space leaves its data less protected than it could be.
 
                 Examples:
                   ingest-cli disks drain peer3:/mnt/d7 --wait 48h
@@ -73,7 +74,9 @@ struct DisksCommand: AsyncParsableCommand {
         func run() async throws {
             let timeout = try wait.map { try FlagValue.duration($0, flag: "--wait") }
             try await target.perform(timeout == nil ? "draining" : "drained") { client, disk in
+                let outlook = try await client.drainOutlook(disk: disk.id)
                 try await client.setDraining(disk: disk.id, true)
+                outlook?.announce(drainOf: disk.label)
                 try await client.warnOfStalledDrain(on: disk.peer)
                 if let timeout { try await awaitDrain(of: disk, timeout: timeout, client) }
             }
@@ -134,9 +137,19 @@ struct DisksCommand: AsyncParsableCommand {
         @Flag(help: "Discard the disk's files, even if a shard cannot be restored without them.")
         var acceptLoss = false
 
+        @Flag(
+            help: """
+                Remove a drained disk even if its data then survives fewer server or zone failures \
+                for lack of space.
+                """)
+        var acceptWeaker = false
+
         func run() async throws {
-            try await target.perform("removed") {
-                try await $0.removeDisk($1.id, acceptingLoss: acceptLoss)
+            try await target.perform("removed") { client, disk in
+                let outlook = try await client.drainOutlook(disk: disk.id)
+                try await client.removeDisk(
+                    disk.id, acceptingLoss: acceptLoss, acceptingWeaker: acceptWeaker)
+                outlook?.warnIfWeaker(without: disk.label)
             }
             Console.notify(
                 "the disk still holds file contents, names and the audit trail; erase it before it "

@@ -169,7 +169,10 @@ struct ShardSummary {
             else {
                 return "its \(noun)s share a zone, or one is on a peer that its policy excludes"
             }
-            return "\(disks.count) of its \(shard.peers.count.counting(noun)) are on \(server.name)"
+            // A fragment that is being moved has two copies.
+            let fragmentCount = Set(shard.peers.compactMap(\.fragment)).count
+            let count = fragmentCount > 0 ? fragmentCount : shard.peers.count
+            return "\(disks.count) of its \(count.counting(noun)) are on \(server.name)"
         }
         let faults = [("lost", "offline"), ("damaged", "damaged")].compactMap {
             value, word -> String? in

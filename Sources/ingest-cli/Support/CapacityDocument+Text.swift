@@ -17,6 +17,12 @@ extension CapacityDocument {
         var texts = tiers.dropFirst().filter { $0.bytes > totalBytes / 100 }.map {
             "A further \(ByteCountText.text($0.bytes)) would survive \($0.toleratedFailures.phrase(insteadOf: tiers[0].toleratedFailures))."
         }
+        if let zoneAlternative {
+            texts.append(
+                "New data survives no zone, because it would then survive only "
+                    + "\(zoneAlternative.hosts.counting("server")). More servers in the smaller zones, or more "
+                    + "parity, would allow both.")
+        }
         if refusedBytes != nil {
             texts.append("Further uploads are refused (cluster.refuse-weaker-placement).")
         }

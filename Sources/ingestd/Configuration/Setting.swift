@@ -183,9 +183,9 @@ struct Setting: Sendable {
     static let failureDomain = Setting(
         name: "cluster.failure-domain", defaultValue: "",
         help: """
-            host: the files of a shard need distinct hosts. disk: they need distinct disks, and are
-            spread evenly over hosts and zones. disk applies if some peer sets it and none sets
-            host. Empty: follow the other peers, or else host; disk on a standalone daemon.
+            host: the files of a shard need distinct hosts. disk: they need distinct disks, and
+            survive as many hosts and zones as possible. disk applies if some peer sets it and none
+            sets host. Empty: follow the other peers, or else host; disk on a standalone daemon.
             """)
     static let refuseWeakerPlacement = Setting(
         name: "cluster.refuse-weaker-placement", defaultValue: "false",

@@ -22,7 +22,8 @@ struct GrowthTests {
             ?? Self.shardByteCount
         func fitting(_ disks: [PeerCapacity]) -> Int {
             UsableCapacity(
-                for: .init(policy, shardByteCount: Self.shardByteCount, in: .disk), on: disks
+                for: .init(policy, shardByteCount: Self.shardByteCount, in: .disk, by: .crowding),
+                on: disks
             ).protectedByteCount
         }
         var cluster = try Self.cluster(diskSizes: old.map { $0 * fileByteCount })
@@ -61,9 +62,9 @@ struct GrowthTests {
             try cluster.attach("c3.", to: "c", capacity: 400 * layout.fileByteCount)
         }
 
-        var planner = BalancePlanner(cluster.state, among: cluster.state.holders)
-        var moveCount = 0
-        while planner.nextMove() != nil { moveCount += 1 }
+        var planner = BalancePlanner(cluster.state, moveLimit: .max)
+        while !planner.isFinished { planner.advance(in: cluster.state) }
+        let moveCount = planner.plan.moves.count
 
         #expect(planner.ruleCheckCount > moveCount)
         #expect(planner.ruleCheckCount <= moveCount + 4)

@@ -143,7 +143,8 @@ struct PlacementSimulation {
         let request = AllocationRequest(
             upload: UploadID(high: 1, low: 1), shardNumber: number,
             shardByteCount: Self.reservedByteCount,
-            policy: try AllocationPolicy(replicationMin: 2, replicationMax: 2))
+            policy: try AllocationPolicy(replicationMin: 2, replicationMax: 2),
+            rulesVersion: AllocationRules.hostsFirst)
         return try (0..<5).map { _ in
             try allocate(request, among: cluster.state.capacities.shuffled(using: &random))
         }

@@ -47,7 +47,8 @@ extension PinsetState {
     func moveToMake(
         by peer: PeerID, after arrived: [CopyMove] = [], skipping: Set<CID> = []
     ) -> CopyMove? {
-        movesToMake(search(peer, [], [], skipping, 1), after: arrived)[peer]?.first
+        var scan = BalanceScan()
+        return scan.next(search(peer, [], [], skipping, 1), after: arrived, in: self)[peer]?.first
     }
 
     private func search(

@@ -119,7 +119,8 @@ struct Cluster {
         _ = try allocate(
             AllocationRequest(
                 upload: UploadID(high: 7, low: 7), shardNumber: number,
-                shardByteCount: reservedByteCount, policy: policy),
+                shardByteCount: reservedByteCount, policy: policy,
+                rulesVersion: AllocationRules.hostsFirst),
             among: peers)
     }
 

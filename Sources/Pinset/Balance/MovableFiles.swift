@@ -40,37 +40,32 @@ struct MovableFiles {
     private let allowedHolders: Set<PeerID>?
     private let siblingDomains: Set<Machine>
 
-    /// `nil` if the files are for repair: they lack replicas, or have too many.
+    /// `nil` unless the shards are settled.
     init?(on source: Site, in group: PlacementGroup, shardLimit: Int, of state: PinsetState) {
+        let placement = group.placement
+        guard state.isSettled(placement) else { return nil }
         var files: [File] = []
         state.forEachFile(on: source.peer, in: group, shardLimit: shardLimit) { cid in
             guard let byteCount = state.shards[cid]?.description.fileByteCount else { return }
             files.append(File(cid: cid, byteCount: byteCount))
         }
-        files.sort(by: File.precedes)
-        guard let first = files.first, let sample = state.shards[first.cid] else { return nil }
-        let goodHolders = state.goodHolders(of: sample)
-        guard goodHolders.count == sample.replicationMax, goodHolders.contains(source.peer)
-        else { return nil }
+        guard !files.isEmpty else { return nil }
 
-        let counted = state.rule(for: sample, counting: \.isReliable).files
-        let scheme = sample.fragmentOf?.scheme
-        let sites = counted.map(\.site)
-        let allowedHolders = state.peersAllowed(for: sample)
-        let demands = state.demands(on: sample)
-        let hasSurplus = scheme != nil && Set(counted.map(\.number)).count < counted.count
-        let isUnique = hasSurplus || demands.contains { !$0.allowed.isEmpty }
+        let scheme = placement.redundancy.scheme
+        let sites = placement.holders.compactMap { state.peers[$0]?.site }
+        let siblings = scheme == nil ? [] : sites.filter { $0 != source }
+        let isUnique = placement.demands.contains { !$0.allowed.isEmpty }
         let fileCounts = Dictionary(grouping: sites, by: \.zone).mapValues { inZone in
             Dictionary(grouping: inZone, by: \.machine).values.map(\.count).sorted()
         }
-        self.files = files
+        self.files = files.sorted(by: File.precedes)
         self.sites = sites
-        self.allowedHolders = allowedHolders
-        holders = Set(sample.copies.map(\.peer))
-        siblingDomains = state.siblingDomains(of: sample)
+        allowedHolders = placement.demands.allowedPeers.map(state.withDisks)
+        holders = Set(placement.holders)
+        siblingDomains = Set(siblings.map(state.failureDomain.domain))
         arrangement = Arrangement(
             source: Self.position(of: source, among: sites), scheme: scheme,
-            redundancy: sample.redundancy, demands: demands, fileCounts: fileCounts,
+            redundancy: placement.redundancy, demands: placement.demands, fileCounts: fileCounts,
             group: isUnique ? group.id : nil)
     }
 

@@ -1,0 +1,104 @@
+import Multiformats
+import ShardPlanner
+
+/// Applies `ReleaseGuard` to the files of one shard, and to shards that replace others.
+extension PinsetState {
+    package var ranking: Ranking { clusterVersion >= 9 ? .tolerance : .crowding }
+
+    /// Whether commands are refused for the guard. Before that, only proposers consult it.
+    var enforcesGuard: Bool { clusterVersion >= 9 }
+
+    /// The shard that a file is a replica or a fragment of.
+    func shard(of file: ShardRecord) -> ShardRecord {
+        file.fragmentOf.flatMap { shards[$0.shard] } ?? file
+    }
+
+    func releaseGuard(for shard: ShardRecord, on members: Topology? = nil) -> ReleaseGuard {
+        ReleaseGuard(for: shard, demands: demands(on: shard), on: members ?? spread.topology)
+    }
+
+    /// Whether a shard can give up some of its files.
+    func keepsProtection(_ shard: ShardRecord, without isReleased: (ListedFiles.Entry) -> Bool)
+        -> Bool
+    {
+        let files = ListedFiles(of: shard, in: self)
+        return releaseGuard(for: shard).allows(files, toBecome: files.removing(where: isReleased))
+    }
+
+    // MARK: - Replacing shards
+
+    /// Whether the shards that a compaction or a join has written may replace others.
+    ///
+    /// Any block may come from the strongest of those. A compaction that frees space needs only the
+    /// protection that the holders with free space can give, so that a full cluster can delete data.
+    package func keepsProtection(replacing old: [CID], with new: [CID]) -> Bool {
+        let (released, written) = (old.compactMap { shards[$0] }, new.compactMap { shards[$0] })
+        let before = tolerances(of: released, combinedBy: Tolerance.raised)
+        func byteCount(_ shards: [ShardRecord]) -> Int128 {
+            shards.reduce(0) { $0 + Int128($1.description.storedByteCount) }
+        }
+        let freesSpace = byteCount(written) < byteCount(released)
+        return distinctPlacements(written).allSatisfy { shard in
+            let policies = Set(shard.uses.flatMap { manifests[$0.upload]?.policies ?? [] })
+            let members = freesSpace ? members(withSpaceFor: shard) : spread.topology
+            return ReleaseGuard(for: shard, policies: policies, on: members)
+                .allows(before, toBecome: ListedFiles(of: shard, in: self).tolerances)
+        }
+    }
+
+    /// The shards whose replacements would fail `keepsProtection` if they were written now.
+    package func shardsWeakened(byRewriting candidates: [ShardRecord], freeingSpace: Bool)
+        -> Set<CID>
+    {
+        let byteCount = candidates.map(Self.largestFileByteCount).max() ?? 0
+        let withSpace = spread.topology.filter { peers[$0.peer]?.freeByteCount ?? 0 >= byteCount }
+        let usable = withSpace.filter { peers[$0.peer]?.isUp == true }
+        let members = freeingSpace ? withSpace : spread.topology
+        guard usable.sites.count < members.sites.count else { return [] }
+        let weakened = distinctPlacements(candidates).filter { shard in
+            let before = ListedFiles(of: shard, in: self).tolerance(.listed)
+            let after = releaseGuard(for: shard, on: usable).attainable(from: .unlimited)
+            return !releaseGuard(for: shard, on: members).allows([before], toBecome: [after])
+        }
+        let groups = Set(weakened.map(\.group))
+        return Set(candidates.filter { groups.contains($0.group) }.map(\.description.cid))
+    }
+
+    /// Whether a root's current layout may replace another. A layout is as weak as its weakest shard.
+    func keepsProtection(of pin: RootRecord, without other: ShardLayout) -> Bool {
+        let released = samples(ofUpload: other.upload).map(\.shard)
+        let before = tolerances(of: released, combinedBy: Tolerance.limited)
+        let policies = Set([pin.options.policy] + pin.claimPolicies)
+        return distinctPlacements(samples(ofUpload: pin.upload).map(\.shard)).allSatisfy { shard in
+            ReleaseGuard(for: shard, policies: policies, on: spread.topology)
+                .allows(before, toBecome: ListedFiles(of: shard, in: self).tolerances)
+        }
+    }
+
+    /// By `ListedFiles.View`; empty if there is no shard.
+    private func tolerances(
+        of shards: [ShardRecord], combinedBy combine: (Tolerance) -> (Tolerance) -> Tolerance
+    ) -> [Tolerance] {
+        let all = distinctPlacements(shards).map { ListedFiles(of: $0, in: self).tolerances }
+        return all.dropFirst().reduce(all.first ?? []) { zip($0, $1).map { combine($0)($1) } }
+    }
+
+    private func distinctPlacements(_ shards: [ShardRecord]) -> [ShardRecord] {
+        var seen: Set<PlacementIndex.GroupID> = []
+        return shards.filter { $0.group.map { seen.insert($0).inserted } ?? true }
+    }
+
+    /// The members that hold a file of a new shard, or that could have taken its reservation.
+    private func members(withSpaceFor shard: ShardRecord) -> Topology {
+        let byteCount = max(shard.decision.shardByteCount, Self.largestFileByteCount(of: shard))
+        let holders = Set(files(of: shard).flatMap(\.copies).map(\.peer))
+        return spread.topology.filter {
+            holders.contains($0.peer) || peers[$0.peer]?.freeByteCount ?? 0 >= byteCount
+        }
+    }
+
+    private static func largestFileByteCount(of shard: ShardRecord) -> Int {
+        let byteCount = shard.description.fileByteCount
+        return shard.redundancy.scheme?.layout(shardByteCount: byteCount).fileByteCount ?? byteCount
+    }
+}
