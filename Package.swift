@@ -1,7 +1,7 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-/// Targets are listed leaf first; rfcs/0001 draws the picture and gives the reason for each.
+/// Targets are listed leaf first. ARCHITECTURE.md has the layers, and the job of each module.
 let package = Package(
     name: "ingestd",
     products: [
@@ -528,9 +528,8 @@ let package = Package(
         .executableTarget(
             name: "PinsetBenchmark",
             dependencies: [
-                "CShims", "ClusterCore", "Multiformats", "Pinset", "PosixIO", "Recovery",
-                "ReplicatedLog",
-                "SeededRandom", "ShardPlanner", "ShardStorage",
+                "CShims", "ClusterCore", "Multiformats", "PeerRuntime", "Pinset", "PosixIO",
+                "Recovery", "ReplicatedLog", "SeededRandom", "ShardPlanner", "ShardStorage",
             ], path: "benchmarks/Sources/PinsetBenchmark"),
     ],
     swiftLanguageModes: [.v6]

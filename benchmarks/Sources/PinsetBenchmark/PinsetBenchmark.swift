@@ -11,6 +11,7 @@ import ShardPlanner
 ///     PinsetBenchmark catalog                lookups among 100 and 100,000 versions
 ///     PinsetBenchmark scale DIR [SHARDS]     8+4 on 480 disks, by default 1 PiB, loaded from SQLite
 ///     PinsetBenchmark recovery DIR SHARDS    a recovery of that cluster from its surveys
+///     PinsetBenchmark scans                  background searches among 100,000 misplaced shards
 ///
 /// Prints a Markdown table. The work is the same in every run; times are processor times of the one
 /// thread.
@@ -22,6 +23,7 @@ enum PinsetBenchmark {
         switch (arguments.first, arguments.count) {
         case (nil, _): try CommandTimes().run()
         case ("catalog", 1): try CatalogLookups.run()
+        case ("scans", 1): exit(try Scans.run(shardCount: 100_000) ? 0 : 1)
         case ("growth", 1): try Growth.run()
         case ("growth", 3) where numbers.count == 2 && numbers[0] >= 3 && numbers[1] >= 1:
             try Growth.run([(peers: numbers[0], shards: numbers[1])])
@@ -34,7 +36,7 @@ enum PinsetBenchmark {
         default:
             print(
                 "usage: PinsetBenchmark [catalog | growth [PEERS SHARDS] | scale DIR [SHARDS] | "
-                    + "recovery DIR SHARDS]")
+                    + "recovery DIR SHARDS | scans]")
             exit(2)
         }
     }

@@ -83,21 +83,33 @@ enum Scale {
 
     /// Disks have 1 to 4 times 1.6 TiB, so that 1 PiB fills them to 80 %.
     private static func makeCluster() throws -> Cluster {
+        try makeCluster(serverCount: serverCount, diskCount: diskCount) { _ in
+            nil
+        } capacity: { _, slot in
+            (slot % 4 + 1) * (1640 << 30)
+        }
+    }
+
+    /// - Parameter capacity: Takes the numbers of a server and of its disk.
+    static func makeCluster(
+        serverCount: Int, diskCount: Int, zone: (Int) -> String?, capacity: (Int, Int) -> Int
+    ) throws -> Cluster {
         var cluster = Cluster(peers: 0..<0)
         for number in 0..<serverCount {
             var join = Cluster.join(number)
-            (join.zone, join.host, join.capacityByteCount) = (nil, "server-\(number)", 0)
+            (join.zone, join.host, join.capacityByteCount) = (zone(number), "server-\(number)", 0)
             Cluster.expect(cluster.apply(.joinPeer(join)))
         }
         cluster.activateNewestVersion()
-        for (number, server) in cluster.state.members.map(\.peer).enumerated() {
+        for number in 0..<serverCount {
+            let server = Cluster.join(number).peer
             Cluster.expect(
                 cluster.apply(.disk(.configure(server, storesShards: false, failureDomain: .disk))))
             for slot in 0..<diskCount {
                 let identity = Cluster.join(serverCount + number * diskCount + slot)
                 let disk = DiskJoin(
                     disk: identity.peer, owner: server, storageID: identity.storageID,
-                    path: "/mnt/\(slot)", epoch: 1, capacityByteCount: (slot % 4 + 1) * (1640 << 30)
+                    path: "/mnt/\(slot)", epoch: 1, capacityByteCount: capacity(number, slot)
                 )
                 Cluster.expect(cluster.apply(.disk(.attach(disk))))
             }
@@ -116,6 +128,12 @@ enum Scale {
 
     static func makeState(shardCount: Int) throws -> (state: PinsetState, setCount: Int) {
         var cluster = try makeCluster()
+        let setCount = try fill(&cluster, shardCount: shardCount, decisionCount: decisionCount)
+        return (cluster.state, setCount)
+    }
+
+    /// - Returns: The number of distinct sets of holders.
+    static func fill(_ cluster: inout Cluster, shardCount: Int, decisionCount: Int) throws -> Int {
         let policy = try makePolicy()
         let decisions = decide(min(shardCount, decisionCount), policy: policy, in: &cluster)
         var commits = Samples()
@@ -128,7 +146,7 @@ enum Scale {
             _ = try cluster.commit(id, cids, &commits)
             cluster.drainChanges()
         }
-        return (cluster.state, Set(decisions.map { Set($0.chosen) }).count)
+        return Set(decisions.map { Set($0.chosen) }).count
     }
 
     private static func decide(
