@@ -32,6 +32,7 @@ let package = Package(
     targets: [
         // C modules
         .target(name: "CShims", dependencies: ["CLibcrypto"]),
+        .target(name: "CProcess"),
         .systemLibrary(name: "CFileSystems"),
         .systemLibrary(
             name: "CLibcrypto", pkgConfig: "libcrypto", providers: [.apt(["libssl-dev"])]),
@@ -271,15 +272,15 @@ let package = Package(
         .executableTarget(
             name: "ingest-cli",
             dependencies: [
-                "CShims", "FileImport", "ImportPipeline", "Importer", "IngestAPI", "IngestClient",
-                "Multiformats", "PosixIO", "S3Protocol", "ShardPlanner", "Spill",
+                "CProcess", "CShims", "FileImport", "ImportPipeline", "Importer", "IngestAPI",
+                "IngestClient", "Multiformats", "PosixIO", "S3Protocol", "ShardPlanner", "Spill",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ]),
         .executableTarget(
             name: "ingestd",
             dependencies: [
                 "ImportService",
-                "AsyncSupport", "CShims", "ClusterCore", "EditService", "ErasureCoding",
+                "AsyncSupport", "CProcess", "CShims", "ClusterCore", "EditService", "ErasureCoding",
                 "EtcdClient",
                 "EtcdSupervisor", "ImportPipeline", "IngestAPI", "IngestServer", "Multiformats",
                 "PeerRuntime", "PeerTransport", "Pinset", "PosixIO", "Recovery", "ReplicatedLog",

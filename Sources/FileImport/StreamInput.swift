@@ -9,7 +9,7 @@ package final class StreamInput: Sendable {
     private static let closedAtStart = Mutex<Set<Int32>>([])
 
     private let path: RawPath
-    private let producer: Producer?
+    private let producer: (any StreamProducer)?
     private let isCancelled = Atomic(false)
     private let hasBytes = Atomic(false)
     private let refusesEmpty: Bool
@@ -22,10 +22,10 @@ package final class StreamInput: Sendable {
     }
 
     /// Reading starts the command, and fails at the end unless that exits with 0.
-    package init(command: [RawPath], refusesEmpty: Bool) {
-        path = command[0]
+    package init(producer: any StreamProducer, refusesEmpty: Bool) {
+        path = RawPath(bytes: [])
         self.refusesEmpty = refusesEmpty
-        producer = Producer(command)
+        self.producer = producer
     }
 
     /// Whether no byte has been read.
@@ -33,7 +33,7 @@ package final class StreamInput: Sendable {
 
     /// For messages.
     package var name: String {
-        if producer != nil { return "the output of \(path)" }
+        if let producer { return "the output of \(producer.name)" }
         return Self.isStandardInput(path) ? "standard input" : path.description
     }
 
@@ -123,6 +123,7 @@ package final class StreamInput: Sendable {
             usleep(20_000)
             try checkCancellation()
         }
+        producer.release()
         guard let end, end != .exited(0) else { return }
         throw SourceError("\(producer.name) failed (\(end)), so nothing was stored")
     }
@@ -138,6 +139,7 @@ package final class StreamInput: Sendable {
         var readyCount: Int32 = 0
         while readyCount == 0 || readyCount < 0 && errno == EINTR {
             try checkCancellation()
+            _ = try producer?.end()
             readyCount = poll(&one, 1, 100)
         }
     }

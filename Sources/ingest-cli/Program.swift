@@ -12,6 +12,7 @@ enum Program {
     static func main() async {
         StandardStreams.open()
         StreamInput.recordClosedDescriptors()
+        CallerSettings.record()
         // Pieces of 1 MiB are reused instead of being mapped anew.
         cshims_tune_malloc(64 << 20, 128 << 20, 2)
         // A closed pipe is an error of the write that meets it.

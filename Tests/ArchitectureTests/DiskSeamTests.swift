@@ -57,6 +57,7 @@ struct DiskSeamTests {
         ],
         "a pipe or the terminal": [
             "ingest-cli/Support/Console.swift: let count = Glibc.write(number, bytes.baseAddress! + done, bytes.count - done)",
+            "CProcess/Spawn.c: while (write(report[1], &code, sizeof code) < 0 && errno == EINTR) {}",
             "ingest-cli/Interrupts.swift: _ = write(end, &byte, 1)",
             "PosixIO/StandardStreams.swift: _ = Glibc.open(\"/dev/null\", access)",
             "PosixIO/StandardStreams.swift: for (number, access) in [O_WRONLY, O_RDONLY, O_RDWR].enumerated()",
@@ -84,8 +85,9 @@ struct DiskSeamTests {
             "ReplicatedLog/StateStore+CopyOnWrite.swift: let number = Glibc.open(side, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)",
             "ReplicatedLog/StateStore+CopyOnWrite.swift: guard ioctl(number, cfs_set_flags(), &flags) == 0 else {",
         ],
-        "only reads the list of a process's children": [
-            "FileImport/Producer.swift: guard let file = fopen(\"/proc/\\(process)/task/\\(process)/children\", \"re\") else {"
+        "passes on a call that its caller has made": [
+            "CProcess/DispatchMonitor.c: if (found == NULL) found = (Open *)dlsym(RTLD_NEXT, \"open\");",
+            "CProcess/DispatchMonitor.c: if ((flags & O_CREAT) != 0 || (flags & O_TMPFILE) == O_TMPFILE) {",
         ],
         "only reads the mount table": [
             "ClusterCore/Disks/StoragePool.swift: let mounts = try? FileHandle(forReadingAtPath: \"/proc/self/mounts\")?.readToEnd()"

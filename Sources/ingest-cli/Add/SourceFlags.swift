@@ -139,7 +139,8 @@ struct SourceFlags: ParsableArguments {
         for pattern in ignore { input.rules.add(argument: pattern.bytes) }
         if stdinFromCommand {
             input.source = .stream(
-                StreamInput(command: paths, refusesEmpty: failIfEmpty), name: stdinName?.bytes)
+                StreamInput(producer: Producer(paths), refusesEmpty: failIfEmpty),
+                name: stdinName?.bytes)
             return [input]
         }
         let groups =

@@ -1,11 +1,20 @@
 """`--stdin-from-command` stores the output of a command only if that succeeds."""
 import pathlib
 import signal
+import subprocess
+import sys
 
-from client import INTERRUPTED, LOCAL, Client
+from client import INTERRUPTED, LOCAL, Client, Command
 from daemon import eventually, expect
 
 FLAG = '--stdin-from-command'
+# Each descendant reports its process ID: a child of a second thread, one that ignores SIGTERM, and an orphan.
+ELUSIVE_FAMILY = '''
+import subprocess, threading
+report = 'echo $$ >&2; exec sleep 1000'
+for script in report, f'trap "" TERM; {report}', f"setsid sh -c '{report}' &":
+    threading.Thread(target=subprocess.run, args=[['sh', '-c', script]]).start()
+'''
 
 
 def only_the_output_of_a_successful_command_is_stored(bench):
@@ -47,4 +56,34 @@ def an_interrupt_stops_the_command_and_its_children(bench):
         daemon.expect_empty()
 
 
-CHECKS = [only_the_output_of_a_successful_command_is_stored, an_interrupt_stops_the_command_and_its_children]
+def an_interrupt_stops_every_descendant_and_no_other_child(bench):
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        words = [str(client.program), 'put', FLAG, 'set/f', '--', sys.executable, '-c', ELUSIVE_FAMILY]
+        # The client inherits this child, which lasts until the check closes its input.
+        shell = 'exec 3<&0; cat <&3 >/dev/null 2>&1 & echo $! >&2; exec "$@"'
+        command = Command(['sh', '-c', shell, '-', *words], client.environment, subprocess.PIPE, subprocess.PIPE)
+        unrelated, *descendants = (int(command.process.stderr.readline()) for _ in range(4))
+        command.process.send_signal(signal.SIGTERM)
+        command.process.wait()
+        expect(not (left := list(filter(is_running, descendants))), 'these descendants still run: %s', left)
+        expect(is_running(unrelated), 'the client stopped a process that the command had not started')
+        command.end(INTERRUPTED)
+
+
+def the_command_has_the_environment_and_limits_of_the_caller(bench):
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        environment = {**client.environment, 'NOT_UTF8': '\udcff'}
+        caller, report = ['prlimit', '--nofile=100:'], ['cat', '/proc/self/limits', '/proc/self/environ']
+        put = [str(client.program), 'put', FLAG, 'set/f', '--']
+        Command([*caller, *put, *report], environment, subprocess.DEVNULL, subprocess.PIPE).end()
+        daemon.expect_reads('set/f', subprocess.check_output([*caller, *report], env=environment))
+
+
+CHECKS = [
+    only_the_output_of_a_successful_command_is_stored,
+    an_interrupt_stops_the_command_and_its_children,
+    an_interrupt_stops_every_descendant_and_no_other_child,
+    the_command_has_the_environment_and_limits_of_the_caller,
+]

@@ -196,6 +196,22 @@ def expect_transfers(system, content):
     expect({system.add('my copy')} == roots, 'the downloaded directory has another root')
 
 
+def expect_callers_environment(system, daemon):
+    """A producer cannot load the archive's iconv modules. It runs on this machine, where there are programs."""
+    client = {
+        'PATH': os.defpath,
+        'INGEST_API': f'https://127.0.0.1:{daemon.api.port}',
+        'INGEST_TOKEN_FILE': str(daemon.directory / 'admin.token'),
+        'INGEST_CA_FILE': str(daemon.directory / 'api-ca.crt'),
+        'HOME': str(system.root),
+    }
+    for environment in client, client | {'GCONV_PATH': '/own'}:
+        program = system.unpacked / 'bin/ingest-cli'
+        output_of(program, 'put', '--stdin-from-command', 'set/env', '--', 'env', env=environment)
+        seen = output_of(program, 'cat', 'set/env', env=environment)
+        expect(seen == output_of('env', env=environment), 'the producer has the environment %s', seen)
+
+
 def expect_signals(system, content):
     command = system.start('add', '-', stdin=subprocess.PIPE)
     process = command.process
@@ -232,6 +248,7 @@ def the_client_archive_needs_no_library_of_the_host(bench):
         content = bench.random.randbytes(100_000)
         expect_transfers(system, content)
         expect_signals(system, content)
+        expect_callers_environment(system, daemon)
         system.run('dataset', 'show', 'absent', status=REFUSED)
 
 
