@@ -67,8 +67,8 @@ struct ShardExplanation {
                 let label =
                     server.disks.count == 1
                     ? "" : disk.label + String(repeating: " ", count: width + 2 - disk.label.count)
-                lines += HealthText.wrapped(
-                    text(of: disk.id), after: "  \(files[disk.id] == nil ? "·" : "█") \(label)")
+                let symbol = files[disk.id] == nil ? Symbols.empty : Symbols.full
+                lines += HealthText.wrapped(text(of: disk.id), after: "  \(symbol) \(label)")
             }
         }
         guard !listsAll else { return lines }

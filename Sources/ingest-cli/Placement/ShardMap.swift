@@ -4,7 +4,10 @@ import IngestAPI
 enum ShardMap {
     private static let signsPerLine = 64
     private static let labelLimit = 22
-    private static let shades: [Character] = ["░", "▒", "▓", "█"]
+    private static let shades = [
+        Symbols.choose("░", ascii: ":"), Symbols.choose("▒", ascii: "="),
+        Symbols.choose("▓", ascii: "*"), Symbols.full,
+    ]
 
     /// For a pipe: a sign for each shard, with the worst roots first.
     static func signLines(of tables: [ShardTable], peerCount: Int) -> [String] {
@@ -34,9 +37,9 @@ enum ShardMap {
         let most = max(1, counts.joined().max() ?? 1)
         let isExact = summary.shardsPerColumn == 1
         func cell(_ count: Int) -> Character {
-            guard count > 0 else { return "·" }
+            guard count > 0 else { return Symbols.empty }
             if !isExact { return shades[(count * shades.count - 1) / most] }
-            return most == 1 ? "█" : count < 10 ? Character("\(count)") : "+"
+            return most == 1 ? Symbols.full : count < 10 ? Character("\(count)") : "+"
         }
         var table = TextTable(["shard", scale(summary.columnNumbers)])
         for (row, counts) in zip(rows, counts) {
@@ -53,8 +56,8 @@ enum ShardMap {
 
         var legend =
             !isExact
-            ? "A column has \(summary.shardsPerColumn.grouped) shards: ░ few files to █ many"
-            : most == 1 ? "█ a file" : "1-9 number of files"
+            ? "A column has \(summary.shardsPerColumn.grouped) shards: \(shades[0]) few files to \(Symbols.full) many"
+            : most == 1 ? "\(Symbols.full) a file" : "1-9 number of files"
         if summary.holdings.values.contains(where: { !$0.unreadableColumns.isEmpty }) {
             legend += "  x offline or damaged"
         }

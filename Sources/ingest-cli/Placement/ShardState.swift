@@ -28,11 +28,11 @@ enum ShardState: Comparable, CaseIterable {
 
     var sign: Character {
         switch self {
-        case .healthy: "■"
-        case .overReplicated: "●"
-        case .misplaced: "◆"
-        case .underReplicated: "▲"
-        case .unavailable: "✖"
+        case .healthy: Symbols.choose("■", ascii: "o")
+        case .overReplicated: Symbols.choose("●", ascii: "+")
+        case .misplaced: Symbols.choose("◆", ascii: "~")
+        case .underReplicated: Symbols.choose("▲", ascii: "!")
+        case .unavailable: Symbols.choose("✖", ascii: "X")
         }
     }
 

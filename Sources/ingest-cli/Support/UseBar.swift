@@ -9,7 +9,8 @@ enum UseBar {
     static func text(used: Int, of capacity: Int) -> String {
         let share = capacity > 0 ? min(1, Double(used) / Double(capacity)) : 1
         let halves = Int((share * Double(2 * width)).rounded())
-        let bar = String(repeating: "█", count: halves / 2) + (halves % 2 == 1 ? "▌" : "")
+        var bar = String(repeating: Symbols.full, count: halves / 2)
+        if halves % 2 == 1 { bar.append(Symbols.half) }
         let percent = "\(Int(share * 100)) %"
         return bar + String(repeating: " ", count: width + 6 - bar.count - percent.count) + percent
     }
