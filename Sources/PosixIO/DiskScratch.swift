@@ -4,20 +4,27 @@ import Spill
 /// Scratch files on disk, without names: nothing is left of them, however the process ends.
 package final class DiskScratch: ScratchSpace {
     private let directory: String
+    private let descriptors: Quota
 
-    /// - Parameter directory: Exists, on a file system with room.
-    package init(directory: String) {
+    /// - Parameters:
+    ///   - directory: Exists, on a file system with room.
+    ///   - fileLimit: With so many files open, `makeFile` fails with `EMFILE`.
+    package init(directory: String, fileLimit: Int = .max) {
         self.directory = directory
+        descriptors = Quota(fileLimit)
     }
 
     package func makeFile() throws -> any ScratchFile {
-        DiskScratchFile(try FileDescriptor.unnamed(in: directory))
+        let file = try FileDescriptor.unnamed(in: directory)
+        guard descriptors.acquire() else { throw IOError("create", file.path, .system(EMFILE)) }
+        return DiskScratchFile(file, countedIn: descriptors)
     }
 }
 
 /// Collects small appends; what is not yet written is read from memory.
 final class DiskScratchFile: ScratchFile {
     private let file: FileDescriptor
+    private let descriptors: Quota
     private var writtenByteCount = 0
     /// Bytes behind those written; allocated by the first append.
     private var buffer: UnsafeMutableRawBufferPointer?
@@ -25,9 +32,15 @@ final class DiskScratchFile: ScratchFile {
 
     private static let bufferByteCount = DiskSeam.limit(64 << 10, "SCRATCH")
 
-    init(_ file: FileDescriptor) { self.file = file }
+    init(_ file: FileDescriptor, countedIn descriptors: Quota) {
+        self.file = file
+        self.descriptors = descriptors
+    }
 
-    deinit { buffer?.deallocate() }
+    deinit {
+        buffer?.deallocate()
+        descriptors.release()
+    }
 
     var byteCount: UInt64 { UInt64(writtenByteCount + bufferedByteCount) }
 

@@ -63,7 +63,8 @@ final class Daemon: Sendable {
         let disk = try WorkerPool(name: "disk", threadCount: max(8, budget.processorCount))
         let scratchDirectory = directory + "/scratch"
         try FileSystem.makeDirectory(scratchDirectory)
-        let scratch = DiskScratch(directory: scratchDirectory)
+        let scratch = DiskScratch(
+            directory: scratchDirectory, fileLimit: DescriptorBudget.current.scratchFileCount)
         let identity = try PeerIdentity.load(from: directory)
         tracer = configuration.tracesEndpoint.map {
             RequestTracer(

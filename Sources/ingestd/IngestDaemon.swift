@@ -100,6 +100,9 @@ struct RunCommand: AsyncParsableCommand {
         try IssuedCertificate.completeReplacement(in: directory)
         let configuration =
             if let piped { try settings.configuration(piped) } else { try await settings.load() }
+        let descriptors = configuration.descriptorBudget
+        try descriptors.checkMinimum()
+        DescriptorBudget.current = descriptors
         MemoryBudget.current = configuration.memory
         ProcessTuning.tuneAllocator(for: configuration.memory)
         let names = HolderNames()

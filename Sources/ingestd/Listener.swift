@@ -5,6 +5,7 @@ import IngestAPI
 import IngestServer
 import Logging
 import NIOCore
+import PosixIO
 import ServiceLifecycle
 
 /// An address at which the daemon serves HTTP, and the setting that it comes from.
@@ -26,7 +27,7 @@ struct Listener: Sendable {
                 address: .hostname(host, port: port), serverName: "ingestd/" + Version.text,
                 reuseAddress: true,
                 availableConnectionsDelegate: .maximum(
-                    ConnectionTable.acceptLimit, logger: Self.silent)),
+                    DescriptorBudget.current.acceptedCount, logger: Self.silent)),
             onServerRunning: { whenBound($0.localAddress) }, logger: Self.silent)
         return ListeningService(
             server: application, address: "\(host.asURLHost):\(port)", setting: setting)

@@ -1,5 +1,7 @@
+import Glibc
 import Multiformats
 import Pinset
+import PosixIO
 import ShardPlanner
 import ShardStorage
 import Testing
@@ -25,6 +27,12 @@ struct DiskRulesTests {
         DiskLabel(
             id: id ?? disk, storageID: .random(), cluster: "c", owner: cluster.peers[owner],
             epoch: epoch, isAttached: true)
+    }
+
+    @Test(arguments: [(EMFILE, true), (ENFILE, true), (ENOMEM, true), (EIO, false)])
+    func aShortageOfTheProcessIsNoFaultOfTheDisk(code: Int32, isReopened: Bool) {
+        let failure = DiskRules.failure(after: IOError("open", "/mnt/d1/disk.id", .system(code)))
+        #expect(failure.kind == (isReopened ? .starting : .errors))
     }
 
     @Test func theFaultFollowsTheDiskAndNotItsPath() {

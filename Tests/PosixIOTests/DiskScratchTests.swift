@@ -25,6 +25,16 @@ import Testing
         #expect(try read(file, 0, model.count) == model)
     }
 
+    @Test func aFileBeyondTheLimitIsRefusedUntilAnotherIsReleased() throws {
+        let scratch = DiskScratch(directory: directory.path, fileLimit: 2)
+        var files = [try scratch.makeFile(), try scratch.makeFile()]
+        let error = #expect(throws: IOError.self) { _ = try scratch.makeFile() }
+        #expect(error?.isOfProcess == true)
+        files.removeLast()
+        files.append(try scratch.makeFile())
+        #expect(files.count == 2)
+    }
+
     @Test func readingPastTheEndIsAnError() throws {
         let file = try DiskScratch(directory: directory.path).makeFile()
         _ = try [UInt8](repeating: 1, count: 100).withUnsafeBytes { try file.append($0) }

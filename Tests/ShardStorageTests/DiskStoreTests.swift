@@ -107,10 +107,13 @@ import Testing
 
     @Test(arguments: [1024, 524_288])
     func disksShareMemoryAndDescriptors(descriptorLimit: Int) {
+        let descriptors = DescriptorBudget(limit: descriptorLimit, diskCount: 24, processorCount: 2)
         let limits = ShardStoreLimits(
             diskCount: 24, memory: MemoryBudget(byteCount: MemoryBudget.baseByteCount),
-            descriptorLimit: descriptorLimit)
-        #expect(24 * 2 * limits.openFileCount <= min(descriptorLimit / 4, 768))
+            descriptors: descriptors)
+        #expect(24 * 2 * limits.openFileCount <= min(descriptors.cachedShardCount, 768))
+        let directory = ShardStoreLimits(descriptors: descriptors)
+        #expect(2 * directory.openFileCount <= descriptors.cachedShardCount)
         #expect(24 * limits.catalogue.filterByteLimit <= 16 << 20)
     }
 

@@ -77,6 +77,8 @@ enum DiskRules {
     }
 
     static func failure(after error: IOError) -> DiskFailure {
+        // The disk is not at fault, and its supervisor opens it again.
+        if error.isOfProcess { return DiskFailure(.starting, detail: "\(error)") }
         let kind: DiskFailure.Kind =
             error.isReadOnly ? .readOnly : error.isNotFound ? .missing : .errors
         return DiskFailure(kind, detail: "\(error)")

@@ -1,4 +1,5 @@
 import Pinset
+import PosixIO
 import Synchronization
 
 /// The connections on which each token has a request in progress, on all of this peer's listeners.
@@ -8,7 +9,7 @@ final class TokenRequests: Sendable {
     private let connections = Mutex<[[UInt8]: [ObjectIdentifier: ClientConnection]]>([:])
 
     /// - Parameter limit: Concurrent requests of one token without the admin scope.
-    init(limit: Int = ConnectionTable.defaultLimit / 2) {
+    init(limit: Int = DescriptorBudget.current.connectionCount / 2) {
         self.limit = limit
     }
 

@@ -1,17 +1,13 @@
+import PosixIO
 import Synchronization
 
 /// Bounds the connections of one listener, so that idle ones cannot lock other clients out.
-package final class ConnectionTable: Sendable {
-    /// Each connection takes memory before its client is authenticated.
-    static let defaultLimit = 8192
-    /// A listener stops accepting at this count, which includes connections that are closing.
-    package static let acceptLimit = defaultLimit + 1024
-
+final class ConnectionTable: Sendable {
     private let limit: Int
     /// Connections are served concurrently.
     private let connections = Mutex<[ObjectIdentifier: ClientConnection]>([:])
 
-    init(limit: Int = ConnectionTable.defaultLimit) {
+    init(limit: Int = DescriptorBudget.current.connectionCount) {
         self.limit = limit
     }
 

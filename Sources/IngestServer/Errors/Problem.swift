@@ -196,6 +196,11 @@ struct Problem: Error, Sendable {
                 .noSpace,
                 "the disk of this peer is full (\(error)); free some space, or set "
                     + "storage.capacity below what the disk can hold")
+        } else if error.isOfProcess {
+            self.init(
+                .unavailable,
+                "this peer has run out of file descriptors or memory; retry later, or raise its "
+                    + "open file limit", retryAfterSeconds: 1)
         } else {
             self.init(.internalError, "\(error)")
         }

@@ -81,7 +81,9 @@ package final class DatasetReader: Sendable {
         if let data = cid.identityData { return ByteBuffer(bytes: data) }
         do {
             return try await load(cid)
-        } catch  where error is ShardFileError || (error as? PosixIO.IOError)?.isNoSpace == false {
+        } catch let error as PosixIO.IOError where error.isNoSpace || error.isOfProcess {
+            throw error
+        } catch  where error is ShardFileError || error is PosixIO.IOError {
             // The cause names a file of the daemon, so it goes only to the log.
             reader.environment.log.error(
                 "cannot read a local block", metadata: ["error": "\(error)"])

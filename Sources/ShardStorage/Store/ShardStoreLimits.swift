@@ -7,17 +7,18 @@ struct ShardStoreLimits: Sendable {
     var catalogue = BlockCatalogueLimits.standard
 
     /// The limits of a data directory.
-    init() {}
+    init(descriptors: DescriptorBudget = .current) {
+        openFileCount = min(openFileCount, descriptors.cachedShardCount / 2)
+    }
 
     /// The limits of one of `diskCount` disks, which together get about as much as a data directory,
-    /// scaled to the memory budget, and at most a quarter of the descriptors.
-    init(
-        diskCount: Int, memory: MemoryBudget = .current,
-        descriptorLimit: Int = OpenFileLimit.current
-    ) {
+    /// scaled to the memory budget, and stay within the descriptor budget.
+    init(diskCount: Int, memory: MemoryBudget = .current, descriptors: DescriptorBudget = .current)
+    {
         let count = max(1, diskCount)
         func share(of whole: Int) -> Int { min(whole, memory.scaled(whole) / count) }
-        openFileCount = max(1, min(max(16, share(of: openFileCount)), descriptorLimit / 8 / count))
+        let affordableCount = descriptors.cachedShardCount / 2 / count
+        openFileCount = max(1, min(max(16, share(of: openFileCount)), affordableCount))
         catalogue.filterByteLimit = share(of: catalogue.filterByteLimit)
         catalogue.memoryEntryLimit = max(8192, share(of: catalogue.memoryEntryLimit))
     }
