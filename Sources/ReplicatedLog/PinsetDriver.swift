@@ -59,6 +59,11 @@ package actor PinsetDriver: ReplicatedState {
         let executor = QueueExecutor(label: "pinset")
         return try await executor.perform {
             let store = try StateStore(path: path, retention: retention)
+            if let cause = store.copyOnWriteRefusal {
+                logger.warning(
+                    "cannot disable copy-on-write for the state; the daemon can crash if its file system fills up",
+                    metadata: ["path": "\(path)", "cause": "\(cause)"])
+            }
             let state = try store.loadState()
             if log.isDurable {
                 // The previous process may have been killed before its sync.

@@ -3,6 +3,7 @@ import GRDB
 import PeerRuntime
 import Pinset
 import PosixIO
+import Synchronization
 
 /// Transactions without a sync, for a state whose commands are durable in the log (RFC 0031).
 extension StateStore {
@@ -17,7 +18,12 @@ extension StateStore {
     /// Makes all committed transactions durable. SQLite syncs those that it moves out of its
     /// write-ahead log itself, and has no locks on that file that closing a descriptor would release.
     func syncTransactions() throws(StateStoreError) {
-        try Self.naming(path) { try FileDescriptor(path + "-wal", for: .read).synchronizeData() }
+        try Self.naming(path) {
+            let file =
+                try writeAheadLog.withLock { $0 } ?? FileDescriptor(path + "-wal", for: .read)
+            writeAheadLog.withLock { $0 = file }
+            try file.synchronizeData()
+        }
     }
 }
 

@@ -20,9 +20,13 @@ package final class StateStore: Sendable {
     package let path: String
     let pool: DatabasePool
     let retention: ArchiveRetention
+    /// Why Btrfs has refused to overwrite the side files in place.
+    let copyOnWriteRefusal: String?
     /// Entries in the archive. Only the writing queue touches it; the lock is for the compiler, since
     /// opening and saving are on different threads.
     let archiveCount: Mutex<Int>
+    /// Stays open after the first sync, because a sync that finds no free descriptor would stop the peer.
+    let writeAheadLog = Mutex<FileDescriptor?>(nil)
 
     /// Opens the file, creates it when it is missing, and checks it.
     ///
@@ -33,6 +37,7 @@ package final class StateStore: Sendable {
     ) throws(StateStoreError) {
         self.path = path
         self.retention = retention
+        copyOnWriteRefusal = try Self.naming(path) { try Self.createSideFilesInPlace(of: path) }
         let pool = try Self.naming(path) { try Self.openPool(path) }
         let archived = try Self.naming(path) {
             try pool.read { db in try Int.fetchOne(db, sql: "SELECT count(*) FROM archive") }
@@ -64,7 +69,6 @@ package final class StateStore: Sendable {
         configuration.maximumReaderCount = 2
         // Statements carry request IDs and names: keep them out of error texts.
         configuration.publicStatementArguments = false
-        try createSideFilesInPlace(of: path)
         let pool = try DatabasePool(path: path, configuration: configuration)
         try pool.writeWithoutTransaction { db in
             try checkFormat(db, path: path)
@@ -125,6 +129,7 @@ package final class StateStore: Sendable {
             // The write-ahead log is moved into the file, so that a stopped peer's state is one file.
             // A reader may be in the way; then the next opening does it, and nothing is lost.
             try? checkpoint()
+            writeAheadLog.withLock { $0 = nil }
             try pool.close()
         }
     }
