@@ -42,9 +42,11 @@ struct EtcdProgram: Sendable {
         return client
     }
 
-    /// Starts the program without `ignoredVariables`.
+    /// Starts the program without `ignoredVariables`, and without access to the service manager, to
+    /// which etcd would report its own readiness.
     func start(_ arguments: [String], output: FileDescriptor) async throws -> ChildProcess {
-        let unset = Self.ignoredVariables.flatMap { ["-u", $0] }
+        let notifying = ProcessInfo.processInfo.environment.keys.filter { $0 == "NOTIFY_SOCKET" }
+        let unset = (Self.ignoredVariables + notifying).flatMap { ["-u", $0] }
         if unset.isEmpty { return try await ChildProcess(path, arguments, output: output) }
         return try await ChildProcess("/usr/bin/env", unset + [path] + arguments, output: output)
     }

@@ -21,6 +21,8 @@ struct ClusterConnection: Sendable {
     let etcd: EtcdClient
     /// `nil` where somebody else runs etcd.
     let managed: ManagedEtcd?
+    /// `false` for the first server of a new cluster, which runs the whole log itself.
+    let needsOtherServers: Bool
     private let defaults: (copyCount: Int, erasure: ErasureParameters?)
     private let process = ProcessNonce()
 
@@ -44,9 +46,11 @@ struct ClusterConnection: Sendable {
                 endpoints: access.endpoints, settings: Self.etcdConnections(tls),
                 login: access.login)
             managed = nil
+            needsOtherServers = true
             return
         case .managed(let made): file = made
         }
+        needsOtherServers = file.joins != nil || file.endpoints.count > 1
         etcd = EtcdClient(
             endpoints: [], settings: Self.etcdConnections(credentials.clientConfiguration))
         managed = ManagedEtcd(

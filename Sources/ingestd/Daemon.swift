@@ -187,13 +187,15 @@ final class Daemon: Sendable {
                 beforeLeaving: { [etcd = cluster?.managed, peer] in
                     try await etcd?.leave(by: peer.driver)
                 },
-                whenReady: { ready.continuation.finish() },
-                whenJoining: { [log] in ServiceManager.notifyReady(log: log) }))
+                whenReady: { ready.continuation.finish() }))
         if let cluster, let responder {
             services.append(
                 try peerServer(cluster, responder) { places.continuation.yield($0) })
         } else {
             places.continuation.yield(place())
+        }
+        if cluster?.needsOtherServers == true {
+            services.append(JobService(job: notifyWhileJoining))
         }
         services += try clientServers(after: ready.stream)
         // The last service is the first to be stopped.
@@ -230,6 +232,13 @@ final class Daemon: Sendable {
             group.addTask { [self] in try await keeper.run(log) }
             if let tracer { group.addTask { await tracer.exporter.run() } }
         }
+    }
+
+    /// A new peer listens for clients only once a quorum has accepted it. The service manager must not
+    /// wait for that, because the operator may start the other servers afterwards.
+    @Sendable private func notifyWhileJoining() async throws {
+        if try await peer.waitsForQuorumToJoin() { ServiceManager.notifyReady(log: log) }
+        try await gracefulShutdown()
     }
 
     /// What a peer does besides once it is ready.

@@ -14,8 +14,6 @@ struct PeerService: Service {
     /// Done when others have removed the peer.
     let beforeLeaving: @Sendable () async throws -> Void
     let whenReady: @Sendable () -> Void
-    /// A new peer listens for other peers, and for clients only once a quorum has accepted it.
-    let whenJoining: @Sendable () -> Void
 
     func run() async throws {
         try await cancelWhenGracefulShutdown {
@@ -23,7 +21,6 @@ struct PeerService: Service {
                 var known = places.makeAsyncIterator()
                 // The wait also ends when the group does.
                 guard let place = await known.next() else { return }
-                if peer.client != nil, try await !peer.liveness.isMember() { whenJoining() }
                 try await peer.run(
                     at: place, besides: work, maintain: maintain, whenReady: whenReady,
                     whenReadable: whenReady,

@@ -43,6 +43,18 @@ extension LocalPeer {
         if wasWaiting { log.notice("quorum restored; accepting writes") }
     }
 
+    /// Returns `true` once a peer that has never joined finds the log unreachable, and `false` once it
+    /// is a member.
+    package func waitsForQuorumToJoin() async throws -> Bool {
+        guard try await !liveness.isMember() else { return false }
+        repeat {
+            try await Task.sleep(for: Self.quorumTimeout)
+            if isReady { return false }
+        } while await driver.probeLog()
+        try Task.checkCancellation()
+        return true
+    }
+
     /// Waits until the log is found unreachable, then makes the local shards readable.
     ///
     /// - Returns: `false` for a standalone daemon, and for a peer that has never joined.
