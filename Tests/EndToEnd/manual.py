@@ -61,7 +61,7 @@ class Shell:
             **{name: value for name, value in os.environ.items() if not name.startswith('INGEST')},
             'PATH': f'{programs}:{os.environ["PATH"]}', 'INGESTD_BIN': str(programs),
             'TMPDIR': str(bench.directory), 'XDG_STATE_HOME': str(bench.directory),
-            'XDG_CACHE_HOME': str(bench.directory / 'cache')}
+            'XDG_CACHE_HOME': str(bench.directory / 'cache'), 'LC_ALL': 'C.UTF-8'}
         if daemon:
             self._environment['INGEST_API'] = daemon.api.url
 
