@@ -75,6 +75,12 @@ def fragment_file(shard, k, m, number):
     return shard_file([*blocks, trailer])
 
 
+def code_of(fragment):
+    """Returns the code in the trailer of a fragment file, such as '4+2'."""
+    _, k, m = fragment.rpartition(b'ingestd-fragment')[2][:3]
+    return f'{k}+{m}'
+
+
 def vector(k, m, size):
     """The shard has one block that repeats the bytes 0 to 250."""
     shard = shard_file([(bytes(range(251)) * (size // 251 + 1))[:size]])
