@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""Saves data directories written by release 0.7.0 or later, and checks that another build finds everything in them.
+"""Saves data directories written by release 0.8.0 or later, and checks that another build finds everything in them.
 
     Tests/EndToEnd/release_fixtures.py DIRECTORY_OF_RELEASED_PROGRAMS VERSION
 
-writes earlier/VERSION-standalone.tar.xz and earlier/VERSION-cluster.tar.xz. Each archive also holds manifest.json,
-with what the release reported about its data. Keys and tokens in the archives are generated for these tests.
+writes earlier/VERSION-standalone.tar.xz, VERSION-cluster.tar.xz and VERSION-zones.tar.xz. Each archive also holds
+manifest.json, with what the release reported about its data. Keys and tokens in the archives are generated for these
+tests.
 
-The cluster has three peers and one external etcd member, because a single member can restart on other ports.
+Each cluster has one external etcd member, because a single member can restart on other ports.
 """
 import argparse
 import json
@@ -24,11 +25,11 @@ from calls import bearer, call, with_token
 from uploads.checks_resume import Resumable
 from client import DONE, PARTIAL, Client
 from cluster import Cluster, copies, dataset, entries
-from cluster_version import expect_newest_version
+from cluster_version import RELEASES, expect_newest_version
 from daemon import eventually, expect
 from forms import Entry, Form, add, random_bytes
 from release_features import LIFETIME
-from releases import streamed_adds
+from releases import streamed_adds, uneven_zones
 from s3_clients import listening
 from workers import is_idle
 
@@ -226,13 +227,16 @@ def generate(bench, version):
     require_tokens(bench, daemons)
     serve_s3(daemons)
     release_servers.configure(bench, daemons)
+    for each in daemons:
+        # The open uploads record this setting.
+        each.environment['INGESTD_CLUSTER_REFUSE_WEAKER_PLACEMENT'] = 'true'
     daemon.directory.parent.mkdir()
     release_servers.initialize(daemon)
     for peer in cluster.peers:
         release_servers.initialize(peer, '--cluster', '--secret-file', cluster.secret_file)
 
     def await_start(daemons):
-        expect_newest_version(daemons[0])
+        expect_newest_version(daemons[0], RELEASES[version])
         eventually(
             lambda: sum(disk['state'] == 'up' for disk in daemons[0].api.get_lines('/disks')) == 3 * len(daemons),
             'the disks are not up')
@@ -254,18 +258,25 @@ def generate(bench, version):
     pack(cluster.directory, manifest, FOLDER / f'{version}-cluster.tar.xz')
 
 
+def generate_zones(bench, version):
+    cluster = uneven_zones.make_cluster(bench, '--peer-listen', '127.0.10.1:0')
+    manifest = uneven_zones.populate(cluster, RELEASES[version])
+    pack(cluster.directory, manifest, FOLDER / f'{version}-zones.tar.xz')
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('programs', type=pathlib.Path)
     parser.add_argument('version')
     given = parser.parse_args()
     options = argparse.Namespace(daemon=given.programs / 'ingestd', cli=given.programs / 'ingest-cli', seed=0)
-    with tempfile.TemporaryDirectory() as directory:
-        bench = Bench(options, directory)
-        try:
-            generate(bench, given.version)
-        finally:
-            bench.end()
+    for generator in generate, generate_zones:
+        with tempfile.TemporaryDirectory() as directory:
+            bench = Bench(options, directory)
+            try:
+                generator(bench, given.version)
+            finally:
+                bench.end()
 
 
 if __name__ == '__main__':

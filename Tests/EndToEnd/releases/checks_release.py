@@ -19,7 +19,7 @@ from datasets.checks_edits import put
 from durability.checks_restore import run
 from client import Client
 from cluster import Cluster, VotingCluster, copies, dataset, entries, expect_in_time
-from cluster_version import NEWEST_VERSION, active_version, expect_newest_version
+from cluster_version import NEWEST_VERSION, RELEASES, active_version, expect_newest_version
 from daemon import CheckSkipped, InputMissing, eventually, expect, is_index
 from forms import add
 from release_fixtures import (
@@ -29,8 +29,6 @@ from standing import CORRUPTION, expects_errors
 from trees import read_tree
 
 HOLD_BACK = 'INGESTD_CLUSTER_MAX_VERSION'
-# The highest cluster version of each release.
-RELEASES = {'0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4, '0.5.0': 5, '0.6.0': 6, '0.7.0': 7}
 # Those whose fixtures store shards in the data directory.
 RELEASES_WITHOUT_DISKS = [release for release, version in RELEASES.items() if version < 4]
 RELEASES_WITH_DISKS = [release for release in RELEASES if release not in RELEASES_WITHOUT_DISKS]
@@ -254,6 +252,11 @@ def a_released_cluster_continues_its_rotation_and_its_waiting_upload(bench):
 @mark('ci')
 def a_released_cluster_continues_its_streamed_add(bench):
     open_cluster_with_disks(bench, '0.7.0')
+
+
+@mark('ci')
+def a_released_cluster_continues_an_add_that_released_a_shard(bench):
+    open_cluster_with_disks(bench, '0.8.0')
 
 
 def expect_upload_waits(cluster, manifest):
@@ -514,5 +517,6 @@ CHECKS = [
     a_released_cluster_that_has_imported_gives_its_state_to_a_peer,
     a_released_cluster_with_tls_keeps_its_amended_attributes,
     a_released_cluster_continues_its_rotation_and_its_waiting_upload, a_released_cluster_continues_its_streamed_add,
+    a_released_cluster_continues_an_add_that_released_a_shard,
     a_held_back_standalone_peer_can_be_downgraded, a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer,
     the_released_client_adds_lists_gets_prunes_and_mirrors, a_mirror_follows_a_rollback_from_and_to_the_release]

@@ -1,8 +1,12 @@
-"""The part of a release fixture that needs cluster version 7: a streamed version, and an interrupted streamed add."""
+"""The part of a release fixture that needs cluster version 7: a streamed version, and an interrupted streamed add.
+
+From cluster version 8, one shard of the interrupted add is released, so that the rerun must send it again.
+"""
 import hashlib
 import shutil
 
 from archives import write_varint
+from calls import call, successful
 from client import Client
 from cluster import MIB
 from daemon import eventually, expect
@@ -49,12 +53,28 @@ def populate(bench, daemon):
     label, = bench.directory.glob('state/ingest-cli/uploads/*/origin')
     expect(label.read_text() == origin(bench, leader), 'the release labels its state %s', label.read_text())
     shutil.move(label.parent, client_state(daemon))
-    return {'root': root, 'leader': leader}
+    return {'root': root, 'leader': leader, 'released': release_shard(daemon, leader)}
+
+
+def shard_keys(daemon, upload):
+    """Of its sealed shards. A record has a key and a size, which is 0 for a shard."""
+    listing = call(daemon.api, 'GET', f'/uploads/{upload}/blocks', by_shard=True).body
+    records = [listing[start:start + 36] for start in range(0, len(listing), 36)]
+    return [record[:32].hex() for record in records if not any(record[32:])]
+
+
+def release_shard(daemon, upload):
+    key, *kept = shard_keys(daemon, upload)
+    successful('release a shard', daemon.api.request('POST', f'/uploads/{upload}/blocks', body=bytes.fromhex(key)))
+    return {'key': key, 'kept': kept}
 
 
 def expect_resumed(bench, daemon, saved):
     client = Client(bench, daemon.api)
     daemon.expect_reads(f'{saved["root"]}/f33', b'streamed 33'.ljust(MIB, b'\0'))
+    if released := saved.get('released'):
+        keys = set(shard_keys(daemon, saved['leader']))
+        expect(released['key'] not in keys and keys >= set(released['kept']), 'the add has the shards %s', keys)
     state = shutil.copytree(client_state(daemon), bench.directory / 'state/ingest-cli/uploads/released')
     (state / 'origin').write_text(origin(bench, saved['leader']))
     words = add_words(bench, 'interrupted')
