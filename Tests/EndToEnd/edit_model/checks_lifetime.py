@@ -2,6 +2,7 @@
 
 The seed determines the steps, but neither their timing nor the placement of shards.
 """
+import contextlib
 import functools
 import os
 import random
@@ -18,6 +19,7 @@ from edit_model.inputs import CompressibleInputs
 from edit_model.installation import Installation
 from edit_model.judges import Judges
 from edit_model.maintenance import Maintenance
+from edit_model.moves import Moves
 from edit_model.recoveries import Recoveries
 from edit_model.runbooks import Runbooks
 from edit_model.sequence import Sequence
@@ -52,6 +54,7 @@ class Lifetime:
         added = [sequence.management.set_compression, *self._teams.steps, *access.steps]
         self._ordinary = sequence.weights | dict.fromkeys(added, 3)
         disruptive = hardware.steps + self._maintenance.steps + self._recoveries.steps + judges.steps
+        disruptive += Moves(sequence, installation, hardware, self._maintenance, judges).steps
         disruptive += Continuity(sequence, installation, runbooks, hardware, self._maintenance, self._recoveries).steps
         self._weights = self._ordinary | dict.fromkeys(map(self._healed, disruptive), 1)
 
@@ -78,7 +81,7 @@ class Lifetime:
         steps = {step.__name__: step for step in self._weights}
         for name in names:
             expect(name in steps, 'there is no step %s', name)
-            applied = any(self.sequence.perform(steps[name], dataset) for dataset in self.sequence.datasets)
+            applied = any(self._perform(steps[name], dataset) for dataset in self.sequence.datasets)
             expect(applied, '%s does not apply; select another seed', name)
 
     def take_random_steps(self, count):
@@ -88,13 +91,13 @@ class Lifetime:
         self._random.shuffle(pending)
         while count:
             step = pending.pop(0)
-            if self.sequence.perform(step):
+            if self._perform(step):
                 count -= 1
             else:
                 pending.insert(min(5, len(pending)), step)
                 # Some other step must change the datasets, or the last ones would never apply.
                 if len(pending) <= 5:
-                    self.sequence.perform(self._random.choice(list(self._ordinary)))
+                    self._perform(self._random.choice(list(self._ordinary)))
 
     def finish(self):
         self.sequence.history.append('finish')
@@ -109,12 +112,20 @@ class Lifetime:
         return (f'{counts.total()} steps: {", ".join(f"{name} {count}" for name, count in sorted(counts.items()))}; '
                 f'{len(unused)} kinds did not run')
 
+    def _perform(self, step, dataset=None):
+        applied = self.sequence.perform(step, dataset)
+        self._installation.protection.end_excuses()
+        return applied
+
     def _healed(self, step):
+        replaces_state = step in self._recoveries.steps_of_several_servers
+
         @functools.wraps(step)
         def perform(dataset):
-            description = step(dataset)
-            self.sequence.history[-1] = f'{description}, and then healing'
-            self._judges.after_healing()
+            with self._installation.protection.paused() if replaces_state else contextlib.nullcontext():
+                description = step(dataset)
+                self.sequence.history[-1] = f'{description}, and then healing'
+                self._judges.after_healing()
             return description
         return perform
 
@@ -145,13 +156,14 @@ def _run(bench, program):
             lifetime.begin()
             if program != bench.options.daemon:
                 lifetime.upgrade()
-            if names := os.environ.get('LIFETIME_STEPS'):
-                lifetime.take_named_steps(names.split(','))
-            elif bench.is_reduced:
-                lifetime.take_named_steps(SHORT_STEPS)
-            else:
-                lifetime.take_random_steps(bench.options.steps)
-            lifetime.finish()
+            with installation.protection:
+                if names := os.environ.get('LIFETIME_STEPS'):
+                    lifetime.take_named_steps(names.split(','))
+                elif bench.is_reduced:
+                    lifetime.take_named_steps(SHORT_STEPS)
+                else:
+                    lifetime.take_random_steps(bench.options.steps)
+                lifetime.finish()
     bench.note = '' if bench.is_reduced else lifetime.summary
 
 

@@ -118,12 +118,13 @@ class Hardware:
 
     def disk_returns_late(self, dataset):
         disk = self._random.choice(self._installation.disks)
-        self._installation.fail_disk(disk)
+        disk_id = self._installation.fail_disk(disk)
         self.write(dataset)
         description = self._sequence.management.prune(dataset)
         command = self.advice.expect_cause('disk_failed')['command']
         # The operator may take it for lost.
         if is_drained := self._sequence.inputs.chance(0.5):
+            self._installation.protection.excuse_loss(disk_id)
             self.advice.run(command)
         disk.mount()
         if is_drained:
@@ -140,7 +141,7 @@ class Hardware:
         self._installation.owner_of(disk).expect_disks()
         self.write(dataset, 3)
         description = self._sequence.management.prune(dataset)
-        self._installation.fail_disk(disk)
+        self._installation.protection.excuse_loss(self._installation.fail_disk(disk))
         shutil.rmtree(disk.unmounted)
         image.rename(disk.unmounted)
         disk.mount()

@@ -1,6 +1,6 @@
 """A small reference installation: three servers of three disks, 4+2, TLS, tokens, a short log and short timers.
 
-The servers differ in size.
+The servers differ in size, and each is in a zone of its own.
 """
 import contextlib
 import os
@@ -11,10 +11,12 @@ from disks.secure_servers import SecureServers
 from edit_model.faults import start_all
 from imports import sources
 from operations.balancer import Balanced
+from protection import Watch
 
 KEPT_COMMANDS = 20
 # Of each disk, for the servers in the order of their creation.
 CAPACITIES = ['6GiB', '2GiB', '24GiB']
+ZONES = 'abc'
 SERVER_SETTINGS = {name: value for name, value in SETTINGS.items() if name != 'INGESTD_CLUSTER_COPIES'} | {
     'INGESTD_CLUSTER_KEPT_COMMANDS': str(KEPT_COMMANDS), 'INGESTD_TIMERS_HISTORY': '1s',
     'INGESTD_TIMERS_REPAIR': '500ms', 'INGESTD_TIMERS_VOTERS': '1s', 'INGESTD_TIMERS_DISK_PROBE': '1s',
@@ -30,12 +32,24 @@ class Installation(SecureServers):
         super().__init__(bench, settings | {'INGESTD_CLUSTER_GRACE_PERIOD': grace_period}, program)
         # The endpoints of the load balancer, if clients use it.
         self.balanced = bench.resources.enter_context(Balanced(self)) if os.environ.get('LIFETIME_BALANCER') else None
+        self.protection = Watch(self._running_apis)
 
     def make_peer(self, name, *arguments, **settings):
         capacity = CAPACITIES[len(self._made) % len(CAPACITIES)]
+        zone = ZONES[len(self._made) % len(ZONES)]
         server = super().make_peer(name, *arguments, **settings)
-        server.environment |= {'INGESTD_STORAGE_CAPACITY': capacity}
+        server.environment |= {'INGESTD_STORAGE_CAPACITY': capacity, 'INGESTD_PEER_ZONE': zone}
         return server
+
+    def new_server(self, beside=None):
+        """One that is not initialized yet, in the zone of another one."""
+        server = super().new_server()
+        if beside:
+            server.environment['INGESTD_PEER_ZONE'] = beside.environment['INGESTD_PEER_ZONE']
+        return server
+
+    def _running_apis(self):
+        return [endpoint.api for server, endpoint in list(self.endpoints.items()) if server.is_meant_to_run]
 
     def fail_disk(self, disk):
         """Unmounts it, and returns its ID once every server has noticed."""

@@ -66,21 +66,29 @@ class Maintenance:
         return 'upgrade'
 
     def join_rebalance_and_retire(self, dataset):
-        old, new = self._any_server(), self._installation.new_server()
-        self._installation.admit(new.start())
-        start_all(self._installation)
-        new.expect_disks()
+        old, new = self.join_zone()
         self._service.cli('rebalance', '--apply')
         self._sequence.writes.put(dataset)
         self._judges.await_idleness()
         self._service.cli('rebalance', '--pause')
+        self.retire(old, new)
+        return f'join {new.name}, rebalance, and retire {old.name}'
+
+    def join_zone(self):
+        """Returns a server, and a new one in its zone."""
+        new = self._installation.new_server(beside=(old := self._any_server()))
+        self._installation.admit(new.start())
+        start_all(self._installation)
+        new.expect_disks()
+        return old, new
+
+    def retire(self, old, new):
         self._service.cli('peers', 'demote', old.name, status=(DONE, PARTIAL))
         self._installation.dismiss(old)
         for number in 0, 1:
             self._follow('maintenance: Remove a peer', number, new, {'NAME': old.name})
         old.is_meant_to_run = False
         expect((status := old.wait()) == REMOVED_STATUS, 'the removed server exited with %d', status)
-        return f'join {new.name}, rebalance, and retire {old.name}'
 
     # Permanent failures
 
@@ -99,7 +107,7 @@ class Maintenance:
 
     def replace_server(self, dataset, server=None):
         old = self._lose_server(dataset, server)
-        new, title = self._installation.new_server(), 'recovery: Replace a dead server'
+        new, title = self._installation.new_server(beside=old), 'recovery: Replace a dead server'
         self._follow(title, 1, new, {'--tls four --host four': ' '.join(new.init_flags)})
         self._installation.admit(new.start())
         new.expect_disks()
@@ -112,12 +120,12 @@ class Maintenance:
         self._advice.run(re.search('`(.+?)`', self._advice.expect_cause('peer_down')['advice'])[1])
         commands = self._advice.follow('peer_down')
         self._hardware.write(dataset)
-        self._installation.admit(new := self._installation.new_server().start())
+        self._installation.admit(new := self._installation.new_server(beside=old).start())
         return f'lose {old.name}, follow the advice {commands}, and join {new.name}'
 
     def _lose_disk(self, dataset):
         disk = self._random.choice(self._installation.disks)
-        self._installation.fail_disk(disk)
+        self._installation.protection.excuse_loss(self._installation.fail_disk(disk))
         shutil.rmtree(disk.unmounted)
         self._hardware.write(dataset)
         return disk, self._installation.owner_of(disk)
@@ -126,6 +134,7 @@ class Maintenance:
         self._installation.lose_ssd(server := server or self._any_server())
         self._installation.dismiss(server)
         for disk in server.disks:
+            self._installation.protection.excuse_loss(disk.id)
             shutil.rmtree(disk.path)
         self._hardware.write(dataset)
         return server
@@ -156,6 +165,7 @@ class Maintenance:
         """The manual's example dataset `photos` fills the store."""
         self._judges.await_health()
         installation = self._installation
+        installation.protection.excuse_compaction()
         used = max(disk['used_bytes'] for disk in installation.peers[0].listed_disks().values())
         with installation.configured(installation.peers, INGESTD_STORAGE_CAPACITY=str(used + 4 * MIB)):
             installation.restart_all()
@@ -196,6 +206,7 @@ class Maintenance:
         self._judges.await_idleness()
         disk = self._random.choice([disk for disk in self._installation.disks if disk.shard_paths])
         path, server = self._random.choice(disk.shard_paths), self._installation.owner_of(disk)
+        self._installation.protection.excuse_loss(disk.id)
         flip(path, path.stat().st_size // 3)
         self._follow('recovery: Repair corrupt replicas', 0, server, {
             '--api https://two:9094': f'|| [ $? = {VERIFICATION_FAILED} ]', '--from two': f'--from {server.name}'})
@@ -211,6 +222,7 @@ class Maintenance:
         shard, = server.api.get_json('/shards/' + root)['shards']
         holder, = [disk for disk in self._installation.disks if disk.id == shard['peers'][0]['disk']['id']]
         path, = holder.path.glob(f'shards/{shard["cid"]}.*')
+        self._installation.protection.excuse_loss(holder.id)
         flip(path, 50_000)
         call(self._installation.owner_of(holder).api, 'POST', '/scrub')
         cause = self._advice.expect_cause('shards_lost')

@@ -40,8 +40,13 @@ class Recoveries:
     @property
     def steps(self):
         return [
-            self.back_up, self.reset_state, self.reset_etcd, self.adopt_disks, self.restore_backup, self.recover_quorum,
-            self.recover_in_place, self.recover_with_late_disk, self.recover_with_late_server,
+            self.back_up, self.reset_state, self.reset_etcd, self.adopt_disks, self.restore_backup,
+            *self.steps_of_several_servers]
+
+    @property
+    def steps_of_several_servers(self):
+        return [
+            self.recover_quorum, self.recover_in_place, self.recover_with_late_disk, self.recover_with_late_server,
             self.recover_through_older_state, self.recover_beyond_redundancy]
 
     def back_up(self, _, server=None):
