@@ -15,7 +15,6 @@ from fragments import code_of
 from tolerances import File, Form, Site, best_tolerance, replica, strongest, tolerance_of, weakest
 from wire import WireError
 
-POLL_SECONDS = 0.5
 # A smaller shard has replicas instead of fragments.
 SMALLEST_CODED_BYTES = 64 << 10
 
@@ -163,9 +162,9 @@ def _read_code(holders):
 class Watch:
     """Surveys a cluster periodically while its context lasts, and fails at the end if any data was weakened."""
 
-    def __init__(self, apis):
+    def __init__(self, apis, poll_seconds=0.5):
         """`apis` returns those of the running servers."""
-        self._apis = apis
+        self._apis, self._poll_seconds = apis, poll_seconds
         self._destroyed, self._compares_roots = frozenset(), True
         self._survey = self._failure = None
         # The positions in the log at which the latest survey began and ended.
@@ -223,7 +222,7 @@ class Watch:
 
     def _poll(self):
         try:
-            while not self._failure and not self._stop.wait(POLL_SECONDS):
+            while not self._failure and not self._stop.wait(self._poll_seconds):
                 self._compare()
         except Exception as error:
             self._failure = error

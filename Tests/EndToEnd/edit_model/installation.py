@@ -32,7 +32,7 @@ class Installation(SecureServers):
         super().__init__(bench, settings | {'INGESTD_CLUSTER_GRACE_PERIOD': grace_period}, program)
         # The endpoints of the load balancer, if clients use it.
         self.balanced = bench.resources.enter_context(Balanced(self)) if os.environ.get('LIFETIME_BALANCER') else None
-        self.protection = Watch(self._running_apis)
+        self.protection = Watch(self._running_apis, poll_seconds=bench.scaled(0.5, reduced=5))
 
     def make_peer(self, name, *arguments, **settings):
         capacity = CAPACITIES[len(self._made) % len(CAPACITIES)]
