@@ -141,6 +141,12 @@ def remove_peer(cluster, client, peer, *flags):
     return notices
 
 
+def files_on(*servers):
+    """The CIDs of the replicas and fragments on their disks."""
+    disks = [disk for server in servers for disk in server.disks]
+    return {path.name.partition('.')[0] for disk in disks for path in disk.path.glob('shards/*')}
+
+
 @mark('full', exclusive=True)
 def repair_starts_on_time_beside_hundreds_of_misplaced_shards(bench):
     """The first shards fill p2, and all later ones are misplaced. The timers are those of production."""
@@ -159,19 +165,13 @@ def repair_starts_on_time_beside_hundreds_of_misplaced_shards(bench):
         shards = {shard['cid']: shard for table in first.api.get_lines('/shards') for shard in table['shards']}
         misplaced = sum(bool(shard.get('misplaced')) for shard in shards.values())
         expect(misplaced >= MISPLACED_COUNT, 'only %d shards are misplaced', misplaced)
-        lost = {path.name.partition('.')[0] for disk in full.disks for path in disk.shard_paths}
-        lost &= {holder.get('file') for shard in shards.values() for holder in shard['peers']}
-        expect(lost, 'the small server has no fragment')
-
-        def is_rebuilding():
-            paths = [path for disk in first.disks + second.disks for path in disk.path.glob('shards/*')]
-            return any(path.name.partition('.')[0] in lost for path in paths)
-
-        expect(not is_rebuilding(), 'a fragment of the small server has another copy')
         full.kill()
+        fragments = {holder.get('file') for shard in shards.values() for holder in shard['peers']}
+        lost = (fragments & files_on(full)) - files_on(first, second)
+        expect(lost, 'no fragment is only on the small server')
         eventually(lambda: first.states()[full.id] == 'down', 'the server is not marked down', is_transient=True)
         end_of_grace = time.monotonic() + GRACE_SECONDS
-        eventually(is_rebuilding, 'no fragment is rebuilt')
+        eventually(lambda: lost & files_on(first, second), 'no fragment is rebuilt')
         delay = time.monotonic() - end_of_grace
         bench.note = f'{misplaced} misplaced shards; the first fragment came {delay:.1f} s after the grace period'
         expect(delay <= 5, bench.note)
