@@ -13,7 +13,7 @@ from protection import Watch, expect_tolerance
 from release_fixtures import unpack
 from release_servers import run_ingestd
 from releases import uneven_zones
-from releases.checks_release import HOLD_BACK, released_daemon, released_version
+from releases.checks_release import HOLD_BACK, released_daemon, released_version, switch
 from releases.uneven_zones import duplicated, list_files
 from tolerances import Tolerance
 from trees import read_tree
@@ -80,9 +80,14 @@ def a_released_cluster_finishes_its_moves_and_comes_to_survive_a_zone(bench):
             expect_fixture_reads(last, roots)
 
 
+def count_released(before, after):
+    """The files of one listing that have left their disks in another."""
+    return sum(file not in after[name] for name, files in before.items() for file in files)
+
+
 @mark('full')
 def mixed_peers_agree_across_a_rebalance_and_drains(bench):
-    """Released peers may weaken data, so only the agreement and the contents are judged."""
+    """Released peers may weaken data or leave both copies of a move. That must be repaired after the upgrade."""
     if released_version() < 4:
         raise CheckSkipped('INGEST_RELEASED_BIN has a release without disks')
     settings = {'INGESTD_TIMERS_REPAIR': '500ms', 'INGESTD_TIMERS_LIVENESS': '1s', 'INGESTD_TIMERS_CAPACITY': '2s'}
@@ -101,7 +106,6 @@ def mixed_peers_agree_across_a_rebalance_and_drains(bench):
         }
 
         def expect_agreement():
-            await_health(cluster)
             expect_in_time(cluster.digest_disagreement)
             for peer in cluster.peers:
                 for code, root in roots.items():
@@ -111,10 +115,9 @@ def mixed_peers_agree_across_a_rebalance_and_drains(bench):
         cluster.start()
         before = list_files(api)
         client.run('rebalance', '--apply')
-        eventually(lambda: list_files(api) != before, 'the rebalance moves nothing')
-        eventually(lambda: not api.get_json('/balance')['moves'], 'the rebalance does not finish')
-        expect_agreement()
+        eventually(lambda: count_released(before, list_files(api)) >= 6, 'the rebalance moves too few files')
         client.run('rebalance', '--pause')
+        expect_agreement()
         # One disk of each program.
         for peer in cluster.peers[2:]:
             disk = max(peer.disks, key=lambda disk: len(disk.shard_paths))
@@ -125,6 +128,14 @@ def mixed_peers_agree_across_a_rebalance_and_drains(bench):
             peer.disks.remove(disk)
             expect_agreement()
         expect(active_version(late) == released_version(), 'a newer cluster version is active')
+        for peer in cluster.peers[::2]:
+            switch(peer, bench.options.daemon)
+            cluster.start()
+        expect_newest_version(late)
+        await_health(cluster)
+        expect_agreement()
+        expect_tolerance(api, roots['4+2'], Tolerance(disks=2, servers=1, zones=1))
+        expect_tolerance(api, roots['8+4'], Tolerance(disks=4, servers=1, zones=1))
         cluster.checked_states()
 
 
