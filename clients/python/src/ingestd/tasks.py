@@ -1,0 +1,104 @@
+"""Runs coroutines concurrently, and from synchronous code."""
+
+import asyncio
+import contextlib
+import functools
+import os
+import threading
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
+from typing import Any, Concatenate, ParamSpec, TypeVar
+
+from fsspec.asyn import get_loop, reset_lock
+
+Item = TypeVar('Item')
+Result = TypeVar('Result')
+Parameters = ParamSpec('Parameters')
+
+# How long a failed or interrupted call waits for the work that it has started.
+_GRACE_SECONDS = 5
+
+# Older releases of fsspec hand a forked process the loop of its parent, which has no thread there.
+if hasattr(os, 'register_at_fork'):
+    os.register_at_fork(after_in_child=reset_lock)
+
+
+async def each(function: Callable[[Item], Awaitable[Result]], items: Iterable[Item], limit: int = 16) -> list[Result]:
+    """Calls `function` for up to `limit` items at a time, and returns the results in order.
+
+    After an error, no further call starts. Short calls can still finish, so that their effects can be undone.
+    """
+    numbered = list(enumerate(items))
+    waiting = numbered[::-1]
+    results: dict[int, Result] = {}
+
+    async def work() -> None:
+        while waiting:
+            number, item = waiting.pop()
+            results[number] = await function(item)
+
+    if min(limit, len(waiting)) <= 1:
+        await work()
+    else:
+        workers = [asyncio.create_task(work()) for _ in waiting[:limit]]
+        try:
+            await asyncio.gather(*workers)
+        except Exception:
+            waiting.clear()
+            await asyncio.wait(workers, timeout=_GRACE_SECONDS)
+            raise
+        finally:
+            for worker in workers:
+                worker.cancel()
+            await asyncio.gather(*workers, return_exceptions=True)
+    return [results[number] for number, _ in numbered]
+
+
+class Job:
+    """A coroutine that runs in fsspec's event loop, for a caller in another thread."""
+
+    def __init__(self, coroutine: Coroutine[Any, Any, Any], loop: asyncio.AbstractEventLoop | None = None) -> None:
+        self._loop = loop or get_loop()
+        self._has_ended = threading.Event()
+        self._future = asyncio.run_coroutine_threadsafe(self._run(coroutine), self._loop)
+
+    async def _run(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
+        try:
+            return await coroutine
+        finally:
+            self._has_ended.set()
+
+    def result(self) -> Any:
+        """Waits for the coroutine. Unlike fsspec's `sync`, Ctrl-C cancels it, so that a write cannot commit later."""
+        try:
+            self._check_may_wait()
+            # On Windows, a wait without a timeout cannot be interrupted.
+            while not self._has_ended.wait(1):
+                pass
+        except BaseException:
+            self.cancel()
+            self._has_ended.wait(_GRACE_SECONDS)
+            raise
+        return self._future.result()
+
+    def cancel(self) -> None:
+        """Does not wait."""
+        self._future.cancel()
+
+    def _check_may_wait(self) -> None:
+        running = None
+        with contextlib.suppress(RuntimeError):
+            running = asyncio.get_running_loop()
+        if running is self._loop:
+            raise RuntimeError("a blocking method was called in fsspec's event loop; await its coroutine instead")
+
+
+def blocking(
+    method: Callable[Concatenate[Any, Parameters], Coroutine[Any, Any, Result]],
+) -> Callable[Concatenate[Any, Parameters], Result]:
+    """The synchronous form of a file system's coroutine."""
+
+    @functools.wraps(method)
+    def call(self: Any, /, *args: Parameters.args, **kwargs: Parameters.kwargs) -> Result:
+        return Job(method(self, *args, **kwargs), self.loop).result()
+
+    return call

@@ -1,0 +1,58 @@
+"""These tests need a daemon. Tests/EndToEnd/python_client starts one, and sets these variables:
+
+  INGEST_API, INGEST_CA_FILE   the service
+  INGEST_TOKEN_FILE            a team's token with the scopes read and ingest, restricted to the datasets lab-*
+  ADMIN_TOKEN_FILE             for creating other tokens and for inspecting drafts
+"""
+import json
+import os
+import pathlib
+import ssl
+import urllib.request
+import uuid
+
+import fsspec
+import pytest
+from faulty_proxy import FaultyProxy
+
+
+@pytest.fixture
+def fs():
+    return fsspec.filesystem('ingestd')
+
+
+@pytest.fixture
+def name():
+    """A dataset that does not exist yet."""
+    return f'lab-{uuid.uuid4().hex[:8]}'
+
+
+@pytest.fixture(scope='session')
+def admin():
+    """Sends a request with the admin's token, and returns the JSON lines of the response."""
+    token = pathlib.Path(os.environ['ADMIN_TOKEN_FILE']).read_text().strip()
+    context = ssl.create_default_context(cafile=os.environ['INGEST_CA_FILE'])
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+
+    def send(method, path, body=None):
+        url, headers = os.environ['INGEST_API'] + path, {'Authorization': f'Bearer {token}'}
+        with opener.open(urllib.request.Request(url, body, headers, method=method)) as reply:
+            return [json.loads(line) for line in reply]
+    return send
+
+
+@pytest.fixture
+def leftovers(admin, name):
+    """The drafts and open uploads of the dataset. A team cannot discard its drafts before cluster version 9."""
+    discards = admin('GET', '/edits/target?name=any')[0].get('temporary_drafts')
+
+    def find():
+        drafts = [draft for draft in admin('GET', '/drafts') if draft['dataset'] == name and discards]
+        return drafts + [upload for upload in admin('GET', '/uploads') if upload.get('name') == name]
+    return find
+
+
+@pytest.fixture
+def proxy():
+    with FaultyProxy(os.environ['INGEST_API'], os.environ['INGEST_CA_FILE']) as running:
+        yield running

@@ -1,0 +1,176 @@
+import concurrent.futures
+import errno
+import multiprocessing
+import pickle
+
+import fsspec
+import pytest
+
+from ingestd import VersionConflictError
+
+
+@pytest.fixture
+def outside():
+    """Is not in the transactions of `fs`."""
+    return fsspec.filesystem('ingestd', session='outside')
+
+
+def test_a_transaction_makes_one_version_and_reads_its_own_writes(fs, outside, name, leftovers):
+    fs.pipe({f'{name}/old': b'old', f'{name}/gone': b''})
+    with fs.transaction(message='both', if_version=1) as transaction:
+        fs.pipe(f'{name}/old', b'new')
+        fs.rm(f'{name}/gone')
+        with fsspec.open(f'ingestd://{name}/d/text', 'w') as file:
+            file.write('text')
+        assert fs.cat(f'{name}/old') == fs.open(f'{name}@latest/old').read() == b'new'
+        assert fs.find(name) == [f'{name}/d/text', f'{name}/old']
+        assert fs.cat(f'{name}@1/old') == outside.cat(f'{name}/old') == b'old'
+        with pytest.raises(FileNotFoundError):
+            fs.cat(f'{name}/gone')
+        with pytest.raises(IsADirectoryError):
+            fs.cat(f'{name}/d')
+    assert transaction.version == 2
+    assert [version.message for version in fs.versions(name)] == ['both', '']
+    assert outside.find(name) == [f'{name}/d/text', f'{name}/old'] and not leftovers()
+
+
+def test_cp_sees_the_draft(fs, name):
+    fs.pipe({f'{name}/d/kept': b'kept', f'{name}/d/e/changed': b'old', f'{name}/d/gone': b'', f'{name}/d/u/v': b'v'})
+    with fs.transaction:
+        fs.pipe(f'{name}/d/e/changed', b'new')
+        fs.rm(f'{name}/d/gone')
+        fs.mkdir(f'{name}/d/empty')
+        fs.cp(f'{name}/d', f'{name}/copy', recursive=True)
+    copied = {f'{name}/copy/e/changed': b'new', f'{name}/copy/kept': b'kept', f'{name}/copy/u/v': b'v'}
+    assert fs.cat(fs.find(f'{name}/copy')) == copied and fs.isdir(f'{name}/copy/empty')
+
+
+def test_a_file_that_is_opened_in_a_draft_keeps_its_content(fs, name):
+    fs.pipe(f'{name}/a', b'committed')
+    with fs.transaction:
+        fs.pipe(f'{name}/b', b'drafted')
+        replaced, drafted = fs.open(f'{name}/a'), fs.open(f'{name}/b')
+        fs.pipe(f'{name}/a', b'something else')
+        assert replaced.read() == b'committed'
+    assert drafted.read() == b'drafted'
+
+
+def test_an_exception_discards_everything(fs, name, leftovers):
+    with pytest.raises(KeyError), fs.transaction:
+        fs.pipe(f'{name}/a', b'1')
+        raise KeyError
+    assert not fs.exists(name) and not leftovers()
+    fs.pipe(f'{name}/b', b'2')
+    assert fs.find(name) == [f'{name}/b']
+
+
+def test_the_condition_is_checked_at_the_first_write_and_at_the_commit(fs, outside, name, leftovers):
+    with pytest.raises(VersionConflictError), fs.transaction(if_version=0):
+        fs.pipe(f'{name}/a', b'1')
+        outside.pipe(f'{name}/b', b'2')
+    with fs.transaction(if_version=0) as transaction, pytest.raises(VersionConflictError):
+        fs.pipe(f'{name}/a', b'1')
+    assert transaction.version is None and fs.find(name) == [f'{name}/b'] and not leftovers()
+
+
+def test_exclusive_creation_holds_at_the_commit(fs, outside, name):
+    fs.pipe(f'{name}/replaced', b'old')
+    with fs.transaction:
+        fs.rm(f'{name}/replaced')
+        fs.pipe_file(f'{name}/replaced', b'new', mode='create')
+        with pytest.raises(FileExistsError):
+            fs.open(f'{name}/replaced', 'xb')
+    with pytest.raises(FileExistsError), fs.transaction:
+        fs.pipe_file(f'{name}/a', b'late', mode='create')
+        outside.pipe(f'{name}/a', b'first')
+    assert fs.cat(f'{name}/*') == {f'{name}/a': b'first', f'{name}/replaced': b'new'}
+
+
+def test_a_transaction_covers_one_dataset(fs, name):
+    fs.pipe(f'{name}-input/a', b'1')
+    with fs.transaction:
+        fs.cp(f'{name}-input/a', f'{name}/a')
+        with pytest.raises(OSError) as raised:
+            fs.pipe(f'{name}-input/b', b'')
+        assert raised.value.errno == errno.EXDEV and fs.cat(f'{name}-input/a') == b'1'
+        with pytest.raises(RuntimeError, match='nested'), fs.transaction:
+            pass
+    assert fs.find(name) == [f'{name}/a']
+
+
+def test_an_open_file_prevents_the_commit(fs, name, leftovers):
+    with pytest.raises(OSError, match='still open'), fs.transaction:
+        fs.pipe(f'{name}/a', b'1')
+        file = fs.open(f'{name}/b', 'wb')
+    with pytest.raises(OSError, match='has ended'):
+        file.close()
+    assert not fs.exists(name) and not leftovers()
+
+
+def test_a_deferred_file_is_committed_with_its_transaction(fs, name):
+    fs.start_transaction()
+    with fs.open(f'{name}/a', 'wb', autocommit=False) as file:
+        file.write(b'1')
+    assert not fs.exists(f'{name}/a')
+    fs.end_transaction()
+    assert fs.cat(f'{name}/a') == b'1'
+
+
+def test_a_call_that_fails_midway_prevents_the_commit(fs, name):
+    fs.pipe({f'{name}/a': b'', f'{name}/b': b'', f'{name}/d/b/in the way': b''})
+    with pytest.raises(OSError, match='failed midway'), fs.transaction:
+        with pytest.raises(IsADirectoryError):
+            fs.mv([f'{name}/a', f'{name}/b'], f'{name}/d/')
+    assert len(fs.versions(name)) == 1
+
+
+def test_the_rest_of_a_deleted_draft_is_not_committed(admin, fs, name):
+    with pytest.raises(OSError, match='discarded or expired'), fs.transaction as transaction:
+        fs.pipe(f'{name}/a', b'1')
+        admin('DELETE', f'/drafts?name={name}&owner=lab&draft={transaction.draft.name}')
+        with pytest.raises(OSError, match='discarded or expired'):
+            fs.exists(f'{name}/a')
+        fs.pipe(f'{name}/b', b'2')
+    assert not fs.exists(name)
+
+
+def write_and_list(fs, path):
+    fs.pipe(path, b'worker')
+    return fs.ls(fs._parent(path), detail=False)
+
+
+@pytest.fixture(params=['fork', 'spawn'])
+def workers(request):
+    with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context(request.param)) as pool:
+        yield pool
+
+
+def test_a_pickled_instance_joins_its_transaction(fs, outside, name, workers):
+    with fs.transaction:
+        assert workers.submit(write_and_list, fs, f'{name}/a').result() == [f'{name}/a']
+        assert fs.cat(f'{name}/a') == b'worker'
+        with pytest.raises(OSError, match='one dataset'):
+            workers.submit(write_and_list, fs, f'{name}-other/a').result()
+        write_and_list(pickle.loads(pickle.dumps(fs)), f'{name}/b')
+        late = pickle.dumps(fs)
+        assert not outside.exists(name)
+    assert len(fs.versions(name)) == 1 and len(fs.ls(name)) == 2
+    with pytest.raises(OSError, match='has ended'):
+        workers.submit(write_pickled, late, f'{name}/late').result()
+    workers.submit(write_and_list, fs, f'{name}/c').result()
+    assert fs.ls(name, detail=False) == [f'{name}/a', f'{name}/b', f'{name}/c']
+
+
+def write_pickled(pickled, path):
+    pickle.loads(pickled).pipe(path, b'')
+
+
+def test_an_instance_and_its_open_file_survive_fork(fs, name):
+    fs.pipe(f'{name}/a', b'parent')
+    file = fs.open(f'{name}/a', cache_type='none')
+    with fs.transaction:
+        child = multiprocessing.get_context('fork').Process(target=lambda: fs.pipe(f'{name}/b', file.read()))
+        child.start()
+        child.join()
+        assert child.exitcode == 0 and len(fs.versions(name)) == 1
+    assert fs.cat(f'{name}/b') == file.read() == b'parent'
