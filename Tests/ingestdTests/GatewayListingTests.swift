@@ -8,7 +8,7 @@ import Testing
 @Suite(.serialized) struct GatewayListingTests {
     private struct Line: Decodable {
         enum CodingKeys: String, CodingKey {
-            case name, size, type
+            case name, size, type, parent, listed
             case fileSize = "file_size"
         }
 
@@ -16,6 +16,8 @@ import Testing
         let size: Int
         let type: String
         let fileSize: Int?
+        let parent: String?
+        let listed: Bool?
     }
 
     private let html: HTTPFields = [.accept: "text/html,*/*;q=0.8"]
@@ -28,6 +30,20 @@ import Testing
             #expect(lines.map(\.type) == ["file", "directory"])
             #expect(lines.map(\.fileSize) == [5, nil])
             #expect(lines[0].size == 13)
+        }
+    }
+
+    @Test func aDeepListingSaysWhichDirectoriesItIncludes() async throws {
+        try await InProcessAPI.run { api in
+            let root = try await api.add(["a": "hello", "x/b": "bb", "x/y/c": "c"], "")
+            let lines = try await api.send(.get, "/ipfs/\(root)?list-depth=2").lines(Line.self)
+            #expect(lines.map(\.name) == ["a", "x", "b", "y"])
+            #expect(lines.map(\.parent) == [nil, nil, "x", "x"])
+            #expect(lines.map(\.listed) == [nil, true, nil, nil])
+            #expect(lines.map(\.fileSize) == [5, nil, 2, nil])
+            let all = try await api.send(.get, "/ipfs/\(root)?list-depth=9").lines(Line.self)
+            #expect(all.last?.parent == "x/y" && all.last?.name == "c")
+            #expect(try await api.send(.get, "/ipfs/\(root)?list-depth=0").status == 400)
         }
     }
 

@@ -32,6 +32,8 @@ struct ContentQuery: Sendable {
     /// The query that selects the same response without an `Accept` header, if the request's does not.
     private(set) var equivalentQuery: String?
     private(set) var listing: ListingFormat
+    /// The levels of directories that a JSON listing includes; an addition to the specification.
+    private(set) var listingDepth = 1
     /// Selects among datasets with the same name.
     private(set) var owner: String?
     private var entityBytes: EntityBytes?
@@ -146,6 +148,7 @@ struct ContentQuery: Sendable {
                 encodedFileName = Self.encoded(String(String.UnicodeScalarView(safe)))
             }
         case "download": isDownload = value == "true"
+        case "list-depth": listingDepth = try item.number(in: 1...Int.max)
         case "owner": owner = item.value
         case "root": root = try CID(value)
         case "strict": isStrict = value == "true"

@@ -259,8 +259,10 @@ struct ContentRoute: Sendable {
                 status: selection.status, headers: selection.headers(type: type), body: body)
         }
         guard node.type == .symlink else {
-            return directory(
-                content, DirectoryListing(format: query.listing, path: path, owner: query.owner))
+            let listing = DirectoryListing(
+                format: query.listing, path: path, owner: query.owner,
+                depth: query.listing == .json ? query.listingDepth : 1)
+            return directory(content, listing)
         }
         let target = content.block.withUnsafeReadableBytes {
             String(decoding: $0[node.payload], as: UTF8.self)
