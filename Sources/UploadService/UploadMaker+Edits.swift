@@ -20,11 +20,14 @@ extension UploadMaker {
         if draft != nil, parameters.pin.expiry != nil {
             throw ParameterError.contradiction("an expiry", "draft", advice: "drafts do not expire")
         }
+        let isTemporary = parameters.target?.isTemporary == true
+        if isTemporary { try await checkMayBeTemporary(draft) }
         var options = try await options(for: parameters, by: token, owner: owner)
         let known = try await editor.cidOptions(for: DraftAddress(options, draft: draft))
         let adopted = try known.adopted(by: parameters, default: defaultCIDOptions)
         options.request?.cidOptions = adopted.pin.version.cidOptions
         options.request?.draft = draft
+        options.request?.isTemporary = isTemporary
         try await refusing {
             try await peer.driver.read(.applied) { [options] in try $0.checkRequest(of: options) }
         }
@@ -48,6 +51,7 @@ extension UploadMaker {
         parameters.profile = edit.profile ?? parameters.profile
         parameters.target = UploadTarget(
             path: DatasetPath(), draft: edit.draft, hasProfile: edit.profile != nil)
+        parameters.target?.isTemporary = edit.isTemporary
         parameters.target?.datasetID = dataset.flatMap { $0.isRemoved ? nil : $0.id.rawValue }
         // With the token, a missing owner would select the admin's own dataset of that name.
         let isUnowned = owner == nil && token?.isAdmin == true
@@ -69,5 +73,13 @@ extension UploadMaker {
         let destination = try await destination(for: parameters, by: token)
         try await editor.checkTarget(target.path, isFile: target.isFile, in: destination)
         return destination
+    }
+
+    private func checkMayBeTemporary(_ draft: String?) async throws {
+        try await peer.versions.require(version: 9, for: "a temporary draft")
+        guard draft == DraftID.objects else { return }
+        throw ParameterError.contradiction(
+            "temporary", "draft=\(DraftID.objects)",
+            advice: "that draft has the objects of the dataset's bucket; choose another name")
     }
 }

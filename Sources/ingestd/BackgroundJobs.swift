@@ -33,7 +33,8 @@ struct BackgroundJobs {
             Housekeeper(
                 peer: peer.id, driver: peer.driver, clock: peer.clock, versions: peer.versions,
                 recorder: peer.reconciler.recorder, revokedTokens: peer.revokedTokens,
-                interval: timers.housekeeping, gracePeriod: peer.settings.gracePeriod, log: log),
+                interval: timers.housekeeping, gracePeriod: peer.settings.gracePeriod,
+                draftLease: configuration.uploadLease, log: log),
             AuditExpiry(
                 trail: peer.driver, retention: configuration.auditRetention,
                 interval: timers.housekeeping, log: log, deletionTime: peer.clock.deletionTime),

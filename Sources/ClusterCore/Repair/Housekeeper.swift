@@ -22,12 +22,14 @@ package struct Housekeeper: BackgroundWorker {
     private let revokedTokens: RevokedTokens
     private let interval: Duration
     private let gracePeriod: Duration
+    /// How long a temporary draft may be idle.
+    private let draftLease: Duration
     private let log: Logger
 
     package init(
         peer: PeerID, driver: any ReplicatedState, clock: ClusterClock, versions: VersionGate,
         recorder: RootRecorder, revokedTokens: RevokedTokens, interval: Duration,
-        gracePeriod: Duration, log: Logger
+        gracePeriod: Duration, draftLease: Duration, log: Logger
     ) {
         self.peer = peer
         self.driver = driver
@@ -37,6 +39,7 @@ package struct Housekeeper: BackgroundWorker {
         self.revokedTokens = revokedTokens
         self.interval = interval
         self.gracePeriod = gracePeriod
+        self.draftLease = draftLease
         self.log = log
     }
 
@@ -65,6 +68,7 @@ package struct Housekeeper: BackgroundWorker {
         try await expireMaintenance()
         try await releaseReplacedLayouts()
         try await expirePins()
+        try await expireDrafts()
         try await releaseShards()
         try await forgetUploads(at: clock.local.estimate.earliest)
     }
@@ -127,6 +131,26 @@ package struct Housekeeper: BackgroundWorker {
 
     private func hasPins(expiringBy time: LogTime) async throws -> Bool {
         try await driver.read { !$0.modes.contains(.readOnly) && $0.hasPins(expiringBy: time) }
+    }
+
+    private func expireDrafts() async throws {
+        guard try await !expiredDrafts(at: .wallClock()).isEmpty,
+            let time = try await clock.deletionTime()
+        else { return }
+        for draft in try await expiredDrafts(at: time) {
+            do {
+                try await driver.perform(
+                    .catalog(.discardDraft(draft.id, ifSequence: draft.writes.last?.sequence)))
+            } catch let refused as CommandRefused where refused.refusal == .catalog(.draftChanged) {
+                continue
+            }
+            monitor.recordSuccess()
+            log.notice("a temporary draft has expired", metadata: ["draft": "\(draft.id.name)"])
+        }
+    }
+
+    private func expiredDrafts(at time: LogTime) async throws -> [Draft] {
+        try await driver.read { [draftLease] in $0.expiredDrafts(lease: draftLease, at: time) }
     }
 
     private func forgetUploads(at time: LogTime) async throws {

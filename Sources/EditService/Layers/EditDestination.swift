@@ -40,6 +40,7 @@ package struct EditDestination: Equatable, Sendable {
         (copy.options.expireAt, copy.options.lifetime) = (nil, nil)
         copy.options.request?.draft = name
         copy.options.request?.commitsDraft = false
+        copy.options.request?.isTemporary = false
         copy.options.request?.expectedVersion = nil
         copy.options.request?.message = ""
         copy.options.request?.deferred = nil

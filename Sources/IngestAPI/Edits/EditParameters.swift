@@ -11,9 +11,9 @@ package struct EditParameters: Equatable, Sendable {
 
         fileprivate var names: [String] {
             switch self {
-            case .remove: ["path"]
-            case .move: ["from", "to"]
-            case .copy: ["from", "from-owner", "to"]
+            case .remove: ["path", "temporary"]
+            case .move: ["from", "to", "temporary"]
+            case .copy: ["from", "from-owner", "to", "temporary"]
             case .commit: ["skip-lost", "new-version"]
             }
         }
@@ -42,6 +42,8 @@ package struct EditParameters: Equatable, Sendable {
     package var name: String
     package var owner: String?
     package var draft: String?
+    /// If the edit creates the draft, that draft is temporary.
+    package var isTemporary = false
     package var isDryRun = false
     /// A commit leaves out the writes whose list of changes is lost.
     package var skipsLost = false
@@ -64,6 +66,7 @@ package struct EditParameters: Equatable, Sendable {
         name = try reader.datasetName()
         owner = try reader.text("owner")
         draft = try reader.draftName()
+        if kind != .commit { isTemporary = try reader.isTemporary(draft) }
         isDryRun = try reader.flag("dry-run") ?? false
         if kind == .commit { skipsLost = try reader.flag("skip-lost") ?? false }
         if kind == .commit { isNewVersion = try reader.flag("new-version") ?? false }
@@ -84,6 +87,7 @@ package struct EditParameters: Equatable, Sendable {
         case .commit: break
         }
         values += [("dry-run", isDryRun ? "true" : nil), ("profile", profile?.rawValue)]
+        values.append(("temporary", isTemporary ? "true" : nil))
         values.append(("skip-lost", skipsLost ? "true" : nil))
         values.append(("new-version", isNewVersion ? "true" : nil))
         return values.compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
@@ -211,6 +215,14 @@ extension ParameterReader {
             throw .invalid(name: "draft", value: name, expected: "a name without a leading dot")
         }
         return name
+    }
+
+    mutating func isTemporary(_ draft: String?) throws(ParameterError) -> Bool {
+        guard try flag("temporary") == true else { return false }
+        guard draft != nil else {
+            throw .unsupported(name: "temporary", value: "true", advice: "it requires draft")
+        }
+        return true
     }
 
     mutating func profile() throws(ParameterError) -> ImportProfile? {

@@ -141,6 +141,7 @@ package struct AddParameters: Equatable, Sendable {
         items += overrides.queryItems + pin.queryItems
         add("target", target?.path.description)
         add("draft", target?.draft)
+        add("temporary", target?.isTemporary ?? false, default: false)
         add("dataset-id", target?.datasetID.map { "\($0)" })
         add("base", base)
         add("base-owner", baseOwner)

@@ -5,6 +5,8 @@ package struct UploadTarget: Equatable, Sendable {
     /// If it ends in a slash, the entries of a form are wrapped in a directory that merges with it.
     package var path: DatasetPath
     package var draft: String?
+    /// If the upload creates the draft, that draft is temporary.
+    package var isTemporary = false
     /// Without a `profile` parameter, the dataset's applies.
     package var hasProfile = false
     /// `EditTargetDocument.id`. The upload edits that dataset, even if its name has changed.
@@ -12,7 +14,7 @@ package struct UploadTarget: Equatable, Sendable {
     /// The body is the file at `path`, without a form. No query expresses it.
     package var isFile = false
 
-    static let names = ["target", "draft", "dataset-id"]
+    static let names = ["target", "draft", "temporary", "dataset-id"]
 
     package init(path: DatasetPath, draft: String? = nil, hasProfile: Bool = false) {
         self.path = path
@@ -26,6 +28,7 @@ package struct UploadTarget: Equatable, Sendable {
     {
         let text = try reader.text("target") ?? ""
         let draft = try reader.draftName()
+        let isTemporary = try reader.isTemporary(draft)
         let datasetID: Int? = try reader.number("dataset-id", in: 1...1 << 62)
         // An empty target must not turn an edit into an add, which would drop all other files.
         guard items.contains(where: { $0.name == "target" }) else {
@@ -44,6 +47,7 @@ package struct UploadTarget: Equatable, Sendable {
             path: try DatasetPath(text, parameter: "target"), draft: draft,
             hasProfile: items.contains { $0.name == "profile" && $0.value != "" })
         target.datasetID = datasetID
+        target.isTemporary = isTemporary
         return target
     }
 }

@@ -80,11 +80,14 @@ package struct EditTargetDocument: Equatable, Sendable, Codable {
     package var areOptionsInferred = false
     /// What is at the path, with the draft applied.
     package var entry: Entry?
+    /// Whether a write may set `temporary`. Absent up to release 0.8.0.
+    package var allowsTemporaryDrafts: Bool?
 
     private enum CodingKeys: String, CodingKey {
         case dataset, path, exists, id, version, root, entry
         case cidOptions = "cid_options"
         case areOptionsInferred = "cid_options_inferred"
+        case allowsTemporaryDrafts = "temporary_drafts"
     }
 
     package init(_ location: DatasetLocation, exists: Bool) {
@@ -111,10 +114,13 @@ package struct DraftDocument: Equatable, Sendable, Codable {
     package var id: Int?
     /// Whether a commit or a discard that names no draft takes this one.
     package var isDefault: Bool?
+    /// Present for a temporary draft.
+    package var isTemporary: Bool?
 
     private enum CodingKeys: String, CodingKey {
         case name, dataset, owner, created, updated, changes, bytes, health, id
         case isDefault = "default"
+        case isTemporary = "temporary"
         case ownerName = "owner_name"
     }
 

@@ -259,11 +259,16 @@ struct CatalogRoutes: Sendable {
         return try .lines(documents)
     }
 
-    /// A repeated removal must not reach another owner's dataset of the same name.
     func datasetToRemove(_ call: APICall) async throws -> Dataset {
         let dataset = try await dataset(of: call, requiring: .remove)
+        try await checkOwnerIsNamed(of: dataset, in: call)
+        return dataset
+    }
+
+    /// A repeated removal must not reach another owner's dataset of the same name.
+    func checkOwnerIsNamed(of dataset: Dataset, in call: APICall) async throws {
         guard let owner = dataset.owner, owner != call.token?.owner, try call.selectedOwner() == nil
-        else { return dataset }
+        else { return }
         let name = try await driver.read { $0.ownerName(owner) } ?? owner
         throw Problem(
             .conflict,

@@ -16,7 +16,7 @@ struct DraftRoutes: Sendable {
         [
             catalog.route(.get, APIPath.drafts, CatalogRoutes.readers, list),
             catalog.route(.get, APIPath.draftChanges, CatalogRoutes.readers, changes),
-            catalog.route(.delete, APIPath.drafts, [.manage], discard),
+            catalog.route(.delete, APIPath.drafts, CatalogRoutes.writers, discard),
             catalog.route(.get, APIPath.draftShards, [.read], shards),
             DraftFilesRoute(catalog: catalog).route,
         ]
@@ -41,7 +41,7 @@ struct DraftRoutes: Sendable {
                         draft, of: dataset, in: state, offline: view.offline)
                     document.isDefault =
                         catalog.defaultDraft.map { $0 == draft.id.name }
-                        ?? (state.userDrafts(of: dataset.id).count == 1)
+                        ?? (state.implicitDrafts(of: dataset.id).map(\.id) == [draft.id])
                     return document
                 }.sorted {
                     ($0.dataset, $0.owner ?? "", $0.name) < ($1.dataset, $1.owner ?? "", $1.name)
@@ -69,7 +69,8 @@ struct DraftRoutes: Sendable {
         let parameters = try DraftParameters(parsing: call.query(), for: .discard)
         var named = call
         named.argument = parameters.name ?? ""
-        let dataset = try await catalog.datasetToRemove(named)
+        let dataset = try await catalog.dataset(of: named, requiring: .change)
+        try await catalog.checkOwnerIsNamed(of: dataset, in: named)
         let lost = try await catalog.driver.read { state in
             parameters.draft == DraftID.attributes
                 ? state.attributeDraft(of: dataset.id, lostOnly: true) : nil
@@ -79,6 +80,9 @@ struct DraftRoutes: Sendable {
                 try await catalog.draft(
                     named: parameters.draft ?? catalog.defaultDraft, of: dataset)
             }
+        if !draft.isTemporary {
+            try Permission.remove.check(call.token, name: dataset.name, owner: dataset.owner)
+        }
         if let expected = call.expectedNumber, lost == nil, expected != draft.identity {
             throw DatasetEditError.otherDraft(dataset: dataset.name, draft: draft.id.name)
         }
@@ -93,7 +97,8 @@ struct DraftRoutes: Sendable {
                 try await reader.attributes.announceDiscard(of: $0.draft, shownIn: $0.view)
             }
         }
-        if call.expectedNumber == nil || lost != nil {
+        // The successor of a temporary draft may need the manage scope.
+        if call.expectedNumber == nil && !draft.isTemporary || lost != nil {
             try await editor.drafts.writer.discard(draft.id)
         } else {
             try await discard(exactly: draft, of: dataset)
@@ -128,12 +133,12 @@ extension CatalogRoutes {
         return try await dataset(of: named, requiring: permission)
     }
 
-    /// - Parameter name: `nil` selects the dataset's only draft.
+    /// - Parameter name: `nil` selects the dataset's only draft that is not temporary.
     func draft(named name: String?, of dataset: Dataset) async throws -> Draft {
         let drafts = try await driver.read { state in
-            state.drafts(of: dataset.id).filter {
-                name == nil ? !$0.isInternal : $0.id.name == name
-            }
+            name == nil
+                ? state.implicitDrafts(of: dataset.id)
+                : state.drafts(of: dataset.id).filter { $0.id.name == name }
         }
         guard drafts.count <= 1 else {
             let names = drafts.prefix(10).map(\.id.name).joined(separator: ", ")
@@ -150,6 +155,14 @@ extension CatalogRoutes {
     }
 }
 
+extension PinsetState {
+    /// The drafts that a request without a draft's name can mean. A temporary draft is the
+    /// unfinished work of the job that knows its name.
+    fileprivate func implicitDrafts(of dataset: DatasetID) -> [Draft] {
+        userDrafts(of: dataset).filter { !$0.isTemporary }
+    }
+}
+
 extension DraftDocument {
     fileprivate init(
         _ draft: Draft, of dataset: Dataset, in state: PinsetState, offline: Set<PeerID>
@@ -160,6 +173,7 @@ extension DraftDocument {
             updated: WallTime(milliseconds: draft.updatedAt.millisecondsSinceEpoch),
             health: state.census(of: draft, offline: offline).health.rawValue)
         id = draft.identity
+        isTemporary = draft.isTemporary ? true : nil
         owner = dataset.owner
         ownerName = dataset.owner.flatMap(state.ownerName)
         changes = draft.writes.reduce(0) { $0 + $1.changeCount }

@@ -20,7 +20,11 @@ struct EditRoutes: Sendable {
         }
         return edits + [
             catalog.route(.get, APIPath.editTarget, CatalogRoutes.readers.union([.import])) {
-                try .json(await describeTarget($0))
+                var target = try await describeTarget($0)
+                target.allowsTemporaryDrafts = try await catalog.driver.read { state in
+                    state.clusterVersion >= 9
+                }
+                return try .json(target)
             }
         ]
     }

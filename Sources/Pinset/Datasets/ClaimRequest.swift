@@ -47,10 +47,13 @@ package struct ClaimRequest: Equatable, Sendable {
     package var isNewVersion = false
     /// A full host or zone refuses the upload instead of weakening it. Needs cluster version 8.
     package var refusesWeakerPlacement = false
+    /// If the write creates `draft`, that draft is temporary. Needs cluster version 9.
+    package var isTemporary = false
 
     package init() {}
 
     var requiredVersion: Int {
+        if isTemporary { return 9 }
         if refusesWeakerPlacement { return 8 }
         if isNewVersion { return 6 }
         return dataset != nil || isRemoval || isEdit || conflictCount != nil || deferred != nil

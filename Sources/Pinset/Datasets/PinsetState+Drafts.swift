@@ -25,6 +25,18 @@ extension PinsetState {
 
     package var allDrafts: [Draft] { catalog.drafts.keys.sorted().flatMap(drafts(of:)) }
 
+    /// The temporary drafts that have had no write for `lease`, and that no open upload writes to.
+    package func expiredDrafts(lease: Duration, at now: LogTime) -> [Draft] {
+        let idle = allDrafts.filter { draft in
+            guard draft.isTemporary, draft.updatedAt <= now else { return false }
+            let idleTime = now.millisecondsSinceEpoch - draft.updatedAt.millisecondsSinceEpoch
+            return Duration.milliseconds(idleTime) >= lease
+        }
+        guard !idle.isEmpty, !modes.contains(.readOnly) else { return [] }
+        let written = Set(allOpenUploads.compactMap { draft(writtenWith: $0.options)?.id })
+        return idle.filter { !written.contains($0.id) }
+    }
+
     package func draftPosition(of draft: String, dataset name: String, owner: String?)
         -> DraftPosition
     {
@@ -61,7 +73,7 @@ extension PinsetState {
             draft(id)
             ?? Draft(
                 id: id, createdAt: logTime, updatedAt: logTime, cidOptions: request.cidOptions,
-                writes: [])
+                writes: [], isTemporary: request.isTemporary)
         guard draft.writes.count < Draft.writeLimit else { throw .catalog(.draftFull(name)) }
         guard draft.isInternal || draft.cidOptions == request.cidOptions else {
             throw .catalog(.cidOptionsDiffer(draft: name, expected: draft.cidOptions ?? ""))

@@ -70,6 +70,7 @@ extension ClaimRequest: WireValue {
         fields.put("setsCompression", flag: setsCompression)
         fields.put("newVersion", flag: isNewVersion)
         fields.put("refusesWeaker", flag: refusesWeakerPlacement)
+        fields.put("temporary", flag: isTemporary)
         return fields.wire
     }
 
@@ -95,6 +96,7 @@ extension ClaimRequest: WireValue {
         setsCompression = try fields.takeOptional("setsCompression") ?? false
         isNewVersion = try fields.takeOptional("newVersion") ?? false
         refusesWeakerPlacement = try fields.takeOptional("refusesWeaker") ?? false
+        isTemporary = try fields.takeOptional("temporary") ?? false
         try fields.finish()
     }
 }

@@ -81,6 +81,7 @@ extension Draft: WireValue {
         fields.put("updatedAt", updatedAt)
         fields.put("cidOptions", optional: cidOptions)
         fields.put("writes", writes)
+        fields.put("temporary", flag: isTemporary)
         return fields.wire
     }
 
@@ -91,6 +92,7 @@ extension Draft: WireValue {
         updatedAt = try fields.take("updatedAt")
         cidOptions = try fields.takeOptional("cidOptions")
         writes = try fields.take("writes")
+        isTemporary = try fields.takeOptional("temporary") ?? false
         try fields.finish()
     }
 }

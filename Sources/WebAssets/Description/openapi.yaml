@@ -42,6 +42,7 @@ paths:
         - {name: target, in: query, description: 'Put the upload at this path of the dataset instead of replacing the dataset. Below a path that ends in a slash, each top-level part keeps its name. CID options default to those of the dataset', schema: {type: string}}
         - {name: dataset-id, in: query, description: 'With a target, the id of GET /edits/target. The upload edits that dataset even after a rename, and fails if it was removed', schema: {type: integer}}
         - &draft {name: draft, in: query, description: 'Write to this draft instead of creating a version. An upload also needs a target', schema: {type: string, maxLength: 64}}
+        - &temporary {name: temporary, in: query, description: 'If this write creates the draft, the ingest scope can discard it, and it expires after api.upload-lease without a write. Requires cluster version 9', schema: {type: boolean, default: false}}
         - &message {name: message, in: query, description: 'Describes the version, in at most 4096 bytes. Requires a name', schema: {type: string}}
         - &ifVersion {name: if-version, in: query, description: 'Fail with version-conflict unless this version is the newest; 0 requires that there is none', schema: {type: integer, minimum: 0}}
         - &batch {name: batch, in: query, description: Versions with the same value count as one for retention, schema: {type: string, maxLength: 64}}
@@ -112,6 +113,7 @@ paths:
         - {name: format, in: query, description: 'tar unpacks a plain or compressed archive into the directory', schema: {enum: [unixfs, tar], default: unixfs}}
         - {name: no-base, in: query, description: 'Store all blocks, even those that the newest version has', schema: {type: boolean, default: false}}
         - *draft
+        - *temporary
         - *message
         - *ifVersion
         - *erasure
@@ -447,6 +449,7 @@ paths:
       parameters:
         - {name: format, in: query, description: 'If omitted, return the file content or the directory listing', schema: {enum: [raw, car, tar, dag-cbor, dag-json]}}
         - {name: root, in: query, description: 'A pinned root that contains the CID; its index saves a search', schema: {type: string}}
+        - {name: list-depth, in: query, description: 'Levels of directories in a JSON listing (an ingestd extension). Entries of a subdirectory have its path in parent, and follow only if its own line has listed', schema: {type: integer, minimum: 1, default: 1}}
         - {name: dag-scope, in: query, schema: {enum: [block, entity, all], default: all}}
         - {name: entity-bytes, in: query, description: 'Inclusive range FROM:TO. Negative offsets count from the end of the file; * means the end', schema: {type: string, examples: ['0:1023', '-1024:*']}}
         - {name: car-dups, in: query, schema: {enum: ['y', 'n'], default: 'n'}}
@@ -1139,6 +1142,7 @@ paths:
       parameters:
         - {name: path, in: query, required: true, schema: {type: array, items: {type: string}}}
         - *draft
+        - *temporary
       responses: &edited
         "200":
           description: The result. No version is created if nothing changed.
@@ -1156,6 +1160,7 @@ paths:
         - {name: from, in: query, required: true, schema: {type: string}}
         - &destination {name: to, in: query, required: true, description: 'Below a path that ends in a slash, the entry keeps its name. A file replaces a file, and directories merge', schema: {type: string}}
         - *draft
+        - *temporary
       responses: *edited
   /edits/copy:
     parameters: *edit
@@ -1170,6 +1175,7 @@ paths:
         - {name: from-owner, in: query, description: Owner of the name in from, schema: {type: string}}
         - *destination
         - *draft
+        - *temporary
       responses: *edited
   /drafts:
     get:
@@ -1190,11 +1196,12 @@ paths:
       tags: [edits]
       operationId: discardDraft
       summary: Discard a draft. This cannot be undone.
-      security: [{token: [manage]}]
+      description: The ingest scope suffices only for a temporary draft.
+      security: [{token: [ingest]}, {token: [manage]}]
       parameters:
         - *editedName
         - *owner
-        - &selectedDraft {name: draft, in: query, description: 'Default: the only draft. A commit or a discard takes the setting api.default-draft instead, if that is set', schema: {type: string}}
+        - &selectedDraft {name: draft, in: query, description: 'Default: the only draft that is not temporary. A commit or a discard takes the setting api.default-draft instead, if that is set', schema: {type: string}}
         - &seenDraft {name: If-Match, in: header, description: 'The id of the draft, in quotes. Another draft of that name gives 404 draft-not-found', schema: {type: string}}
       responses:
         "200":
@@ -2310,6 +2317,7 @@ components:
         root: {type: string}
         cid_options: {type: string, description: A query string.}
         cid_options_inferred: {type: boolean}
+        temporary_drafts: {type: boolean, description: Whether a write may set the parameter temporary.}
         entry:
           type: object
           required: [type]
@@ -2330,6 +2338,7 @@ components:
         bytes: {type: integer}
         health: {enum: [healthy, degraded, unavailable]}
         id: {type: integer, description: For If-Match. It changes when the draft is committed or discarded.}
+        temporary: {type: boolean}
         default: {type: boolean, description: In a listing. Whether a commit or a discard that names no draft takes this one.}
     DraftChanges:
       type: object

@@ -8,7 +8,8 @@ struct DraftCommand: AsyncParsableCommand {
         commandName: "draft", abstract: "List and discard uncommitted changes.",
         discussion: """
             A draft collects the edits that name it with --draft, from any number of writers, until \
-            `commit` makes them a version. It is stored like any data and never expires.
+            `commit` makes them a version. It is stored like any data. Only a temporary draft, \
+            such as that of a Python transaction, expires.
 
             Examples:
               ingest-cli draft ls
@@ -65,7 +66,8 @@ struct DraftCommand: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "discard", abstract: "Delete a draft permanently.",
             discussion: """
-                Its changes cannot be restored. Requires the same scope as removing a version.
+                Its changes cannot be restored. Unless the draft is temporary, this requires the same \
+                scope as removing a version.
 
                 Examples:
                   ingest-cli draft discard photos --draft import

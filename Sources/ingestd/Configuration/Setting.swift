@@ -53,7 +53,9 @@ struct Setting: Sendable {
         help: "Close a connection when the client sends or reads nothing for this long.")
     static let uploadLease = Setting(
         name: "api.upload-lease", defaultValue: "168h",
-        help: "Abort a resumable upload that receives no data for this long.")
+        help:
+            "Abort a resumable upload, or discard a temporary draft, that receives no data for this long."
+    )
     static let maxUploads = Setting(
         name: "api.max-uploads", defaultValue: "16",
         help: """

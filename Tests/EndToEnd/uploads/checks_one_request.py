@@ -107,6 +107,7 @@ def the_examples_of_the_streaming_guide_upload_their_input(bench):
                 dated = job.replace('db.sql', name)
                 shell.run(f'export API=$INGEST_API DUMP_STATUS={status}\n{dated}\ntrue', interpreter=['bash'])
             expect('truncated' not in shell.run('ingest-cli ls backups'), '%s commits the file of a failed run', job)
+            expect(not daemon.api.get_lines('/drafts'), '%s leaves the draft of a failed run', job)
         programs = ('python', 'up.py', python), ('js', 'up.mjs', 'node'), ('java', 'Up.java', 'java')
         for language, file, program in programs:
             code, = examples(GUIDE, 'From a program', [language])
