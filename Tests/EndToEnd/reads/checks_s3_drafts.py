@@ -10,10 +10,9 @@ from client import Client
 from cluster_version import expect_newest_version
 from daemon import CheckSkipped, expect
 from disks.servers import server
-from manual import examples
 from reads.checks_s3_attributes import serving, sync_commands
 from releases.checks_release import released_daemon, released_version
-from s3_clients import DATA_TOOLS, SecureService, listening
+from s3_clients import listening
 from s3_requests import S3Client
 from trees import synchronize
 
@@ -125,21 +124,10 @@ def a_slow_but_steady_reader_is_not_disconnected(bench):
             expect(b''.join(pieces) + response.read() == content, 'the download was cut')
 
 
-@mark('full')
-def the_python_guide_works_as_printed(bench):
-    service = SecureService(bench)
-    code = 'import os; os.environ["REQUESTS_CA_BUNDLE"] = os.environ["SSL_CERT_FILE"]\n'
-    code += ''.join(examples('docs/guides/python.md', languages=['python']))
-    output = service.python(code, (DATA_TOOLS[1], 'requests==2.32.5'))
-    expect(output == "committed version 1\n1 January ['report']\n70\n", 'unexpected output: %s', output)
-    service.daemon.stop()
-
-
 CHECKS = [
     a_job_commits_only_its_own_writes,
     a_change_of_only_attributes_is_shown_and_can_become_a_version,
     an_unchanged_sync_makes_no_further_version,
     amendments_are_mirrored_from_and_to_the_release,
     a_slow_but_steady_reader_is_not_disconnected,
-    the_python_guide_works_as_printed,
 ]

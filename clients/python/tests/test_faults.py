@@ -65,7 +65,7 @@ def test_a_write_whose_response_is_lost_is_applied_once(
     assert len(fs.versions(name)) == 2 + is_applied and not leftovers()
 
 
-@pytest.mark.parametrize('prefix, size', [(b'PUT', 500_000), (b'PUT', 3 * MIB), (b'PATCH', 9 * MIB)])
+@pytest.mark.parametrize('prefix, size', [(b'PUT', 500_000), (b'PUT', 3 * MIB), (b'PATCH', 32 * MIB)])
 def test_a_cut_upload_stores_the_whole_file(fs, proxy, proxied, name, prefix, size):
     content = random.randbytes(size)
     proxy.faults = [Fault(prefix, request_bytes=size * share) for share in (0.7, 0.1)]

@@ -74,6 +74,13 @@ def test_listings_have_sizes_at_every_depth(fs, name):
     assert fs.cat(f'{name}/*') == {f'{name}/a': b'x'}
 
 
+def test_find_has_more_directories_than_one_response_lists(fs, name):
+    fs.pipe(f'{name}/0/file', b'1')
+    for level in range(2):
+        fs.cp([f'{name}/{level}'] * 65, [f'{name}/{level + 1}/{number}' for number in range(65)], recursive=True)
+    assert fs.du(f'{name}/2') == 65 * 65
+
+
 def test_an_open_file_keeps_its_version(fs, name):
     fs.pipe(f'{name}/a', b'old content')
     with fs.open(f'{name}/a', cache_type='none') as file:

@@ -2,15 +2,15 @@ import concurrent.futures
 import errno
 import gc
 import gzip
-import os
 import random
 import signal
+import threading
 
 import fsspec
 import pytest
 from fsspec.callbacks import Callback
 
-from ingestd import changes, uploads
+from ingestd import changes, tasks, uploads
 
 
 @pytest.fixture(autouse=True)
@@ -143,18 +143,22 @@ def test_a_source_that_changes_is_not_stored(fs, name, tmp_path, leftovers):
     assert not fs.exists(name) and not leftovers()
 
 
-def test_an_interrupted_put_does_not_commit_later(fs, name, tmp_path, leftovers):
-    (path := tmp_path / 'a').write_bytes(random.randbytes(16 << 20))
+def test_an_interrupted_put_does_not_commit_later(fs, name, tmp_path, leftovers, monkeypatch):
+    (path := tmp_path / 'a').write_bytes(random.randbytes(3 << 20))
+    cancel, is_cancelled = tasks.Job.cancel, threading.Event()
+    monkeypatch.setattr(tasks.Job, 'cancel', lambda job: (cancel(job), is_cancelled.set()))
 
     class Interrupting(Callback):
         def absolute_update(self, value):
             if value == 1 << 20:
-                os.kill(os.getpid(), signal.SIGINT)
+                signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+                is_cancelled.wait(60)
 
     # A process in the background of a shell ignores this signal by default.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     with pytest.raises(KeyboardInterrupt):
         fs.put_file(path, f'{name}/a', callback=Interrupting())
+    assert is_cancelled.is_set()
     assert not leftovers() and not fs.exists(name)
 
 
