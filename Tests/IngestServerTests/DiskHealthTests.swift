@@ -169,6 +169,21 @@ struct DiskHealthTests {
         #expect(report.issues.first?.disks?.count == count)
     }
 
+    @Test(arguments: [(true, "add space to p0"), (false, "complete the upgrade")])
+    func aDrainThatWouldWeakenDataSaysWhatItWaitsFor(lacksSpace: Bool, remedy: String) throws {
+        let report = assess {
+            $0.clusterVersion = 8
+            $0.attachedDisks[0].isDraining = true
+            var stall = DrainStall(
+                peer: $0.attachedDisks[0].peer, cause: .weaker, shardCount: 2, roots: [:])
+            if lacksSpace { stall.awaitedPeers = [$0.attachedDisks[0].owner] }
+            $0.drainStalls = [stall]
+        }
+        let issue = try #require(report.issues.first)
+        #expect(issue.remedy.hasPrefix(remedy))
+        #expect(issue.remedy.contains("ingest-cli disks rm --accept-weaker"))
+    }
+
     @Test func corruptFilesNameTheirDisk() throws {
         let shard = try CID("bafkqaaa")
         let issue = assess { $0.roots.corrupt[$0.attachedDisks[3].peer] = [shard] }.issues.first

@@ -65,6 +65,21 @@ extension HealthModel {
         return drained.map { "ingest-cli \(noun) undrain \(argument(for: $0))" }
     }
 
+    /// Why the copies that a drain has made cannot move to the peers on which they belong.
+    private func explanation(ofAwaiting peers: Set<PeerID>) -> (reason: String, remedy: String) {
+        if case let full = peers.filter({ !offline.contains($0) }).sorted(), !full.isEmpty {
+            return (
+                "space is lacking on \(labels(full))", "add space to \(labels(full)), delete data"
+            )
+        }
+        guard peers.isEmpty else {
+            return ("of the outage of \(labels(peers.sorted()))", "start \(labels(peers.sorted()))")
+        }
+        return observed.clusterVersion < 9
+            ? ("repair moves such copies only from cluster version 9", "complete the upgrade")
+            : ("repair finds no better place", "correct peer.host and peer.zone")
+    }
+
     private func drainIssue(of peer: PeerID, _ stalls: [DrainStall], _ cause: DrainStall.Cause)
         -> HealthIssue
     {
@@ -73,9 +88,7 @@ extension HealthModel {
         let count = stalls.reduce(0) { $0 + $1.shardCount }
         // Several disks can have files of one shard.
         let (target, held) = own.allSatisfy(\.isMember) ? ("peer", "shard") : ("disk", "file")
-        let awaited = Set(stalls.flatMap(\.awaitedPeers))
-        let isDown = awaited.allSatisfy(offline.contains)
-        let awaitedNames = labels(awaited.filter { isDown || !offline.contains($0) }.sorted())
+        let awaited = explanation(ofAwaiting: Set(stalls.flatMap(\.awaitedPeers)))
         let remedy =
             switch cause {
             case .allocations:
@@ -85,8 +98,7 @@ extension HealthModel {
                 "follow \"Recover a dataset with lost shards\" in the manual, delete the damaged "
                     + "versions that are already removed with `ingest-cli pin rm --now --removed ROOT`"
             case .weaker:
-                (isDown ? "start \(awaitedNames)" : "add space to \(awaitedNames), delete data")
-                    + ", accept the weaker protection with `ingest-cli "
+                "\(awaited.remedy), accept the weaker protection with `ingest-cli "
                     + "\(isDraining(peer) ? "peers" : "disks") rm --accept-weaker`"
             }
         let obstacle =
@@ -94,7 +106,7 @@ extension HealthModel {
             case .lostShard: "\(count.counting("corrupt file")) cannot be rebuilt"
             case .weaker:
                 "\(count.counting("shard")) would survive fewer server or zone failures without it, "
-                    + "because \(isDown ? "of the outage of" : "space is lacking on") \(awaitedNames)"
+                    + "because \(awaited.reason)"
             case .allocations, .noTarget: "no eligible \(target) for \(count.counting(held))"
             }
         let roots = stalls.reduce(into: [CID: String]()) {

@@ -83,9 +83,9 @@ extension PinsetState {
         var awaited: Set<PeerID> = []
         func cause(_ files: [ShardRecord]) -> DrainStall.Cause? {
             if let cause = stall(of: files, leaving: peer) { return cause }
-            let better = awaitedHolders(of: files, leaving: peer)
+            guard let better = awaitedHolders(of: files, leaving: peer) else { return nil }
             awaited.formUnion(better.map(owner))
-            return better.isEmpty ? nil : .weaker
+            return .weaker
         }
         var stalls: [DrainStall.Cause: (count: Int, layers: Set<UploadID>)] = [:]
         func add(_ cause: DrainStall.Cause?, count: Int, usedBy layers: some Sequence<UploadID>) {
@@ -117,16 +117,18 @@ extension PinsetState {
         }
     }
 
-    /// The holders that a shard needs in order to keep its protection without a working peer, if
-    /// its files are copied and repair cannot move them there now.
-    private func awaitedHolders(of files: [ShardRecord], leaving peer: PeerID) -> [PeerID] {
+    /// The holders that a shard needs in order to keep its protection without a working peer.
+    ///
+    /// - Returns: `nil` unless its files are copied and repair cannot move them now. Empty if the
+    ///   placement rule knows no better place, as it may before cluster version 9.
+    private func awaitedHolders(of files: [ShardRecord], leaving peer: PeerID) -> [PeerID]? {
         guard peers[peer]?.isUp == true,
             files.allSatisfy({ $0.copy(on: peer) == nil || !goodHolders(of: $0).isEmpty }),
             !keepsProtection(files[0], removing: [peer], leaving: spread.topology),
             case let counted = peersThatCount(without: downPeers),
             !files.contains(where: { isShort($0, among: counted) || hasSurplus($0) }),
             relocationStep(for: files, lost: downPeers) == nil
-        else { return [] }
+        else { return nil }
         return relocationStep(for: files) { _ in spread.sites }?.improvement.targets ?? []
     }
 
