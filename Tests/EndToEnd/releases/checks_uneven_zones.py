@@ -125,7 +125,9 @@ def mixed_peers_agree_across_a_rebalance_and_drains(bench):
             peer.expect_disks()
             client.run('disks', 'drain', disk.id, '--wait', WAIT)
             client.run('disks', 'rm', disk.id)
-            peer.disks.remove(disk)
+            disk.unmount()
+            peer.add_disks(disk)
+            peer.expect_disks()
             expect_agreement()
         expect(active_version(late) == released_version(), 'a newer cluster version is active')
         for peer in cluster.peers[::2]:
