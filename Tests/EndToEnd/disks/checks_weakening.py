@@ -14,6 +14,7 @@ from disks.servers import Servers
 from edit_model.advice import WAIT
 from forms import random_bytes
 from protection import Watch, expect_tolerance, take_survey
+from standing import expects_errors
 from tolerances import Tolerance
 from trees import read_tree
 from workers import is_idle
@@ -21,6 +22,7 @@ from workers import is_idle
 KIB = 1 << 10
 GRACE_SECONDS = 15
 MISPLACED_COUNT = 400
+REMOVED_DISK = r'it was removed.*disk is offline'
 
 
 def store(cluster, byte_count, **redundancy):
@@ -63,6 +65,7 @@ def expect_refused(client, api, words, path):
     expect(response.status == 409, 'DELETE %s returned %s', path, response)
 
 
+@expects_errors(REMOVED_DISK)
 @mark('ci')
 def a_disk_is_not_drained_while_its_server_lacks_space(bench):
     """The disks of p2 are 80 % full, so two of them cannot take the files of the third."""
@@ -97,6 +100,7 @@ def a_disk_is_not_drained_while_its_server_lacks_space(bench):
         expect(read_tree(api, root) == files, 'the files differ')
 
 
+@expects_errors(REMOVED_DISK)
 @mark('ci')
 def a_server_is_not_drained_while_another_lacks_space(bench):
     """The replicas of p1 can only join those on p0, because p2 is too small for any."""
@@ -116,6 +120,7 @@ def a_server_is_not_drained_while_another_lacks_space(bench):
         expect(read_tree(api, root) == files, 'the files differ')
 
 
+@expects_errors(REMOVED_DISK)
 @mark('ci')
 def a_drain_warns_if_no_space_could_keep_the_protection(bench):
     with Servers(bench, peers=2, disks=2) as cluster:

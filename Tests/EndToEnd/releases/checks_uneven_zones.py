@@ -15,6 +15,7 @@ from release_servers import run_ingestd
 from releases import uneven_zones
 from releases.checks_release import HOLD_BACK, released_daemon, released_version, switch
 from releases.uneven_zones import duplicated, list_files
+from standing import DISK_FAULTS, expects_errors
 from tolerances import Tolerance
 from trees import read_tree
 from workers import is_idle
@@ -85,6 +86,7 @@ def count_released(before, after):
     return sum(file not in after[name] for name, files in before.items() for file in files)
 
 
+@expects_errors(DISK_FAULTS)
 @mark('full')
 def mixed_peers_agree_across_a_rebalance_and_drains(bench):
     """Released peers may weaken data or leave both copies of a move. That must be repaired after the upgrade."""
