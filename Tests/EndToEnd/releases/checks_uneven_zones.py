@@ -120,13 +120,14 @@ def mixed_peers_agree_across_a_rebalance_and_drains(bench):
         eventually(lambda: count_released(before, list_files(api)) >= 6, 'the rebalance moves too few files')
         client.run('rebalance', '--pause')
         expect_agreement()
-        # One disk of each program.
-        for peer in cluster.peers[2:]:
+        # A released peer may copy the files to a weaker place, and only it then calls the disk drained.
+        released = Client(bench, cluster.peers[0].api)
+        for peer, remover, flags in (cluster.peers[2], released, []), (late, client, ['--accept-weaker']):
             disk = max(peer.disks, key=lambda disk: len(disk.shard_paths))
             peer.add_disks(peer.new_disk('spare'))
             peer.expect_disks()
-            client.run('disks', 'drain', disk.id, '--wait', WAIT)
-            client.run('disks', 'rm', disk.id)
+            released.run('disks', 'drain', disk.id, '--wait', WAIT)
+            remover.run('disks', 'rm', *flags, disk.id)
             disk.unmount()
             peer.add_disks(disk)
             peer.expect_disks()
