@@ -22,6 +22,21 @@ struct AcknowledgementTests {
         #expect(cluster.state.unreadableShard(ofUpload: second, sharesLayers: false) == nil)
     }
 
+    @Test(arguments: [true, false])
+    mutating func aPayloadAcknowledgesTheShardsOfItsBaseButNotThoseOfACopy(hasBase: Bool) throws {
+        let first = try cluster.open(sources: [])
+        try cluster.fill(first, ["old"])
+        try cluster.commit(first, as: "base")
+        let layout = try cluster.layout(of: "base")
+        let payload = try cluster.open(
+            base: hasBase ? layout : nil, sources: hasBase ? [] : [layout], draft: "job")
+        try cluster.run(.reuseShards(payload, from: 0, shards: [Names.cid("old")]))
+        #expect(cluster.state.isReadable(shard: Names.cid("old")))
+        try stopHolder()
+        #expect(!cluster.state.isReadable(shard: Names.cid("old")))
+        #expect((cluster.state.unreadableShard(ofUpload: payload) != nil) == hasBase)
+    }
+
     @Test(arguments: [("job", false), (DraftID.importPrefix + "source", true)])
     mutating func aCommitChecksOnlyTheDraftOfAnImport(draft: String, isChecked: Bool) throws {
         let id = try cluster.open(sources: [], draft: draft)

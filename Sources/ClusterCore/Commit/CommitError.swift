@@ -37,8 +37,8 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
             "shard \(shard.number) of this upload cannot be read, because the peers that hold it are "
                 + "down; start them, or repeat the upload"
         case .unreadable(let shard):
-            "shard \(shard.number) of this upload cannot be read, because its disks have failed; "
-                + "nothing was replaced, so send the content again"
+            "shard \(shard.number) of this upload cannot be read, because its disks have failed or "
+                + "its files are corrupt; nothing was replaced, so send the content again"
         case .belowRedundancy(let count):
             "\(count) reused shards do not have the requested redundancy yet, and repair is not "
                 + "making progress; check `ingest-cli health` and retry. An add can also omit its base, "

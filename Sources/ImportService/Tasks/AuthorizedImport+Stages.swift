@@ -31,10 +31,11 @@ extension AuthorizedImport {
     }
 
     /// Those of the newest version.
-    private func lostShards() async throws -> Set<CID> {
+    private func lostShards(countingFailedDisks: Bool = false) async throws -> Set<CID> {
         try await environment.driver.read { [id = job.dataset] state in
             let record = state.version(.latest, of: id).flatMap { state.record(of: $0) }
-            return record.map { state.lostShards(ofLayout: $0.upload) } ?? []
+            let failed = countingFailedDisks ? state.failedDisks : []
+            return record.map { state.lostShards(ofLayout: $0.upload, without: failed) } ?? []
         }
     }
 
@@ -56,7 +57,8 @@ extension AuthorizedImport {
             preservesMode: options.preserveMode, meter: meter)
         let newest = try await snapshot(of: "", in: destination)
         let version = newest.view
-        let losses = VersionLosses(shards: try await lostShards(), content: newest.content)
+        let lost = try await lostShards(countingFailedDisks: true)
+        let losses = VersionLosses(shards: lost, content: newest.content)
         let cursor = try await VersionCursor(
             version, scope: objects.scope, pathCount: objects.objectCount)
         let draft = try await intactDraft(in: destination)

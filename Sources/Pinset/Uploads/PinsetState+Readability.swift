@@ -22,10 +22,14 @@ extension PinsetState {
         -> UnreadableShard?
     {
         let down = downPeers
-        guard !down.isEmpty, let upload = uploads[id] else { return nil }
+        guard let upload = uploads[id] else { return nil }
+        // The commit itself refuses a listed shard whose files are all corrupt.
+        let listed = down.isEmpty ? [] : acknowledgedShards(of: upload)
+        let unlisted = acknowledgedLayers(of: upload, sharesLayers)
+            .flatMap { lostShards(ofLayout: $0, without: down).sorted() }.compactMap { shards[$0] }
         let failed = failedDisks
         var offline: UnreadableShard?
-        for (number, shard) in acknowledgedShards(of: upload, sharesLayers).enumerated() {
+        for (number, shard) in (listed + unlisted).enumerated() {
             guard strength(of: shard, offline: down) == 0 else { continue }
             guard strength(of: shard, offline: failed) > 0 else {
                 return UnreadableShard(number: number, isOnlyOffline: false)
@@ -51,28 +55,44 @@ extension PinsetState {
         } ?? true
     }
 
-    /// The shards with the content that the client has supplied, and may delete after a success.
-    private func acknowledgedShards(of upload: UploadRecord, _ sharesLayers: Bool) -> [ShardRecord]
-    {
-        let listed = shards(ofUpload: upload.id)
-        guard mayReuseUnreadableShards(upload.options) else {
-            return listed + (sharesLayers ? upload.baseLayers.flatMap { shards(ofUpload: $0) } : [])
-        }
-        let new = listed.filter { $0.uses.allSatisfy { openUploads.contains($0.upload) } }
-        // The writes to the draft of an import are acknowledged only by its commit.
-        guard upload.options.request?.commitsDraft == true,
-            let draft = draft(writtenWith: upload.options), draft.id.isImport
-        else { return new }
-        return new + draft.writes.flatMap(\.layers).flatMap { shards(ofUpload: $0) }
+    /// Whether a block in this shard can stand in for bytes that a client has sent.
+    package func isReadable(shard cid: CID) -> Bool {
+        guard let shard = shards[cid] else { return false }
+        let holders = files(of: shard).flatMap(\.copies).map(\.peer)
+        return strength(of: shard, offline: Set(holders.filter { peers[$0]?.isUp != true })) > 0
     }
 
-    /// An edit passes stored shards on as they are, so that damaged data can still be committed and
-    /// removed. The parts of a multipart upload are the new content of the write that joins them.
-    private func mayReuseUnreadableShards(_ options: UploadOptions) -> Bool {
+    /// The shards with the content that the client has supplied, and may delete after a success.
+    private func acknowledgedShards(of upload: UploadRecord) -> [ShardRecord] {
+        let listed = shards(ofUpload: upload.id)
+        guard passesOnStoredShards(upload.options) else { return listed }
+        return listed.filter { $0.uses.allSatisfy { openUploads.contains($0.upload) } }
+    }
+
+    /// The layers with further content of the client, whose shards the upload does not list.
+    private func acknowledgedLayers(of upload: UploadRecord, _ sharesLayers: Bool) -> [UploadID] {
+        let options = upload.options
+        guard passesOnStoredShards(options) else { return sharesLayers ? upload.baseLayers : [] }
+        if options.request?.commitsDraft == true {
+            // The writes to the draft of an import are acknowledged only by its commit.
+            guard let draft = draft(writtenWith: options), draft.id.isImport else { return [] }
+            return draft.writes.flatMap(\.layers)
+        }
+        // Besides its payload, an attempt holds the layers with the blocks that the payload omits.
+        guard options.request?.conflictCount != nil else { return [] }
+        return options.sources.filter { !openUploads.contains($0) }
+    }
+
+    /// The attempt of an edit, a commit, a move and a copy pass stored shards on as they are, so that
+    /// damaged data can still be committed and removed. Whatever a payload takes from its base is the
+    /// client's content, and so are the parts of a multipart upload for the write that joins them.
+    private func passesOnStoredShards(_ options: UploadOptions) -> Bool {
         // Earlier cluster versions do not mark edits.
         guard clusterVersion >= 4 else { return true }
         guard let request = options.request else { return false }
+        if request.commitsDraft || request.conflictCount != nil { return true }
         let joinsParts = options.sources.contains { stacks[$0]?.draft?.isInternal == true }
-        return request.commitsDraft || (request.isEdit || request.draft != nil) && !joinsParts
+        let copiesSources = options.base == nil && !options.sources.isEmpty && !joinsParts
+        return (request.isEdit || request.draft != nil) && copiesSources
     }
 }

@@ -39,6 +39,10 @@ struct StackedDataset {
         options.base =
             state.dataset(named: options.name, owner: owner)
             .flatMap { state.version(.latest, of: $0.id) }.flatMap { state.root($0.root) }?.upload
+        // Only the attempt of an edit may share layers that have lost a shard.
+        if let base = options.base, !state.lostShards(ofLayout: base).isEmpty {
+            options.request?.conflictCount = 0
+        }
         var plan = CommitMachine.Plan(upload: .random(), options: options)
         plan.intent = AddIntent(isAdmin: true, setsReplicationMin: true, setsReplicationMax: true)
         let layer = LayerBuilder(plan, peer: host.peer.commits, reader: host.reader)
