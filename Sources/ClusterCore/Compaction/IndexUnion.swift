@@ -29,7 +29,8 @@ final class IndexUnion: @unchecked Sendable {
             node: isNode ? bytes : nil)
     }
 
-    /// An entry in an unreadable shard counts only if no other copy turns up.
+    /// The newest copy of a block counts, because it may have been sent to replace a corrupt one. An
+    /// entry in an unreadable shard counts only if no other copy turns up.
     func index(
         of rewrite: LayerRewrite, newShards: [CID], in peer: CommitEnvironment,
         reader: BlockReader
@@ -39,7 +40,7 @@ final class IndexUnion: @unchecked Sendable {
             kept.subtracting(rewrite.unreadable), kept.intersection(rewrite.unreadable)
         )
         for shards in [readable, lost] where !shards.isEmpty {
-            for layer in rewrite.replaced {
+            for layer in rewrite.replaced.reversed() {
                 guard let root = try await peer.driver.read({ $0.layer(layer)?.root }) else {
                     throw CompactionError.outdated
                 }

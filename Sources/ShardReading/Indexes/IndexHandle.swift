@@ -27,7 +27,7 @@ package final class IndexHandle: Sendable {
     let root: CID
     /// Oldest first. A merge or a compaction changes them, but not the ID of their stack.
     let layerIDs: [UploadID]
-    /// The largest first, because it has most blocks.
+    /// The largest first, because it has most blocks, unless their use prefers the newest.
     let layers: [LayerIndex]
     /// Updated by concurrent read-ahead.
     private let avoided = Mutex<Set<CID>>([])
@@ -36,9 +36,10 @@ package final class IndexHandle: Sendable {
     init(root: CID, layers: [LayerIndex]) {
         self.root = root
         layerIDs = layers.map(\.layer.id)
-        self.layers = layers.reversed().filter(\.isSearchable).sorted {
-            $0.blockCount > $1.blockCount
-        }
+        let newestFirst = layers.reversed().filter(\.isSearchable)
+        self.layers =
+            layers.contains(where: \.use.prefersNewest)
+            ? newestFirst : newestFirst.sorted { $0.blockCount > $1.blockCount }
     }
 
     /// Whether a layer is left out because it has no stored index.

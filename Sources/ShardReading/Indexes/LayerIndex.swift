@@ -25,11 +25,14 @@ struct IndexUse: Sendable {
     var provesPages = false
     /// Whether an unchecked stored index counts as missing, because a wrong entry would lose data.
     var needsCheckedIndex = false
+    /// Whether a lookup returns the newest copy of a block. A caller that keeps only one copy needs
+    /// that, because a client may have sent the block again to replace a corrupt one.
+    var prefersNewest = false
 
     static let read = IndexUse(derivation: .allLayers)
     static let walk = IndexUse(derivation: .allLayers, downloads: true)
     static let checkedWalk = IndexUse(
-        derivation: .allLayers, downloads: true, needsCheckedIndex: true)
+        derivation: .allLayers, downloads: true, needsCheckedIndex: true, prefersNewest: true)
     /// A block counts only if the layer's stored index lists it or will list it, because compaction
     /// keeps no other. A later index of a shared layer has every block that its stacks reach, so the
     /// derived one need not be exact, which would walk versions that may be damaged.
