@@ -191,8 +191,8 @@ let package = Package(
             dependencies: [
                 "AsyncSupport", "CZlib", "ClusterCore", "DatasetEditing", "DatasetIndex",
                 "EditService", "ErasureCoding", "ImportPipeline", "Importer", "IngestAPI",
-                "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "ShardPlanner", "ShardReading",
-                "ShardStorage", "Spill", "Unpacking",
+                "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "S3Protocol", "ShardPlanner",
+                "ShardReading", "ShardStorage", "Spill", "Unpacking",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -220,8 +220,8 @@ let package = Package(
                 "EditService", "ErasureCoding", "EtcdSupervisor", "Hashing", "ImportPipeline",
                 "ImportService",
                 "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "PeerTransport", "Pinset",
-                "PosixIO", "ReplicatedLog", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
-                "Telemetry", "Unpacking", "UploadService", "WebAssets",
+                "PosixIO", "ReplicatedLog", "S3Protocol", "ShardPlanner", "ShardReading",
+                "ShardStorage", "Spill", "Telemetry", "Unpacking", "UploadService", "WebAssets",
                 .product(name: "AsyncAlgorithms", package: "swift-async-algorithms"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
@@ -416,8 +416,8 @@ let package = Package(
         .testTarget(
             name: "IngestServerTests",
             dependencies: [
-                "ClusterCore", "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset",
-                "Telemetry",
+                "ClusterCore", "IngestAPI", "IngestClient", "IngestServer", "Multiformats",
+                "PeerRuntime", "Pinset", "Telemetry",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),

@@ -54,7 +54,7 @@ package struct Imports: Sendable {
         }
         try await chooseCIDOptions(of: &parameters.add, by: token)
         let version = try await maker.destination(for: parameters.add, by: token)
-        try await maker.editor.checkTarget(parameters.path, in: version)
+        try await maker.editor.checkTarget(UploadTarget(path: parameters.path), in: version)
         let name = PlanItem.digest(["\(first.url)", "\(parameters.path)", version.owner ?? ""])
         let draft = DraftID.importPrefix + name
         // An add ignores this option of Kubo, which holds a token.

@@ -39,6 +39,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
     case pathConflict = "path-conflict"
     case conflict = "conflict"
     case tooFewPeers = "too-few-peers"
+    case lengthRequired = "length-required"
     case preconditionFailed = "precondition-failed"
     case bodyTooLarge = "body-too-large"
     case mediaTypeUnsupported = "media-type-unsupported"
@@ -103,6 +104,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
             .contentChanged, .pinnedLonger, .baseBlockMissing, .upgradeRequired:
             409
         case .uploadGone: 410
+        case .lengthRequired: 411
         case .preconditionFailed, .protocolVersion: 412
         case .bodyTooLarge: 413
         case .mediaTypeUnsupported, .encodingUnsupported: 415
@@ -167,6 +169,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .pathConflict: "A path occurs twice in the upload"
         case .conflict: "The request conflicts with the current state"
         case .tooFewPeers: "Too few peers for the requested replicas"
+        case .lengthRequired: "The length of the body is required"
         case .preconditionFailed: "Precondition failed"
         case .bodyTooLarge: "The body is too large"
         case .mediaTypeUnsupported: "The media type is not supported"

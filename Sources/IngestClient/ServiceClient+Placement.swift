@@ -141,9 +141,7 @@ extension ServiceClient {
                 ErrorDocument(
                     .upgradeRequired,
                     "the daemon at \(address) is too old to locate files; upgrade it"))
-        } catch ClientError.refused(let document)
-            where document.message.contains("parameter 'lost'")
-        {
+        } catch ClientError.refused(let document) where document.refuses(parameter: "lost") {
             throw ClientError.refused(
                 ErrorDocument(
                     .upgradeRequired,
@@ -160,4 +158,9 @@ extension ServiceClient {
 private struct ShardsChanged: Error, CustomStringConvertible {
     let description =
         "a compaction or a new version replaced the shards while they were listed; run the command again"
+}
+
+extension ErrorDocument {
+    /// Whether the daemon does not know a parameter, which only the message shows.
+    func refuses(parameter name: String) -> Bool { message.contains("parameter '\(name)'") }
 }

@@ -21,6 +21,7 @@ extension Command {
         case .setRotation: 7
         case .lease: 6
         case .restoreDates, .disk, .setMaintenance, .expireMaintenance, .setDemoted: 4
+        case .commitUpload(_, let commit) where commit.composition?.keepsNewBlocks == true: 9
         case .commitUpload(_, let commit) where commit.attributes != nil: 4
         case .addToken(let token) where token.scopes.contains(.import): 4
         case .attributed, .noteRecoveryFinish: 4

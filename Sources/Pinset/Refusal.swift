@@ -50,6 +50,7 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
             "the request dates from log index \(proposer), but outcomes are only kept from index "
                 + "\(from); check whether it took effect before retrying"
         case .alreadyApplied(let index): "log index \(index) was already applied"
+        // `Problem.namingDisks` relies on the wording "peer ID" in all messages.
         case .unknownPeer(let peer): "peer \(peer) is not a member of the cluster"
         case .storageDiffers(let peer, let known, let given):
             "peer \(peer) is registered with storage \(known), but this is storage \(given); restore "

@@ -16,6 +16,8 @@ struct BodyReading: Codable {
     var length: Int?
     /// `UploadBase.checksum`, for an upload with a base.
     var reuseChecksum: UInt64?
+    /// `UploadBase.lostShards`, if there are any.
+    var lostBaseShards: [String: Int]?
 }
 
 /// What the body of an upload holds, when the upload can go on in another process.

@@ -21,6 +21,8 @@ package final class SingleRequestUpload {
         package var expectedByteCount: Int?
         /// Reads parts as Kubo does, and commits each top-level entry as a root of its own.
         package var followsKubo = false
+        /// The body is verified at its end, so no root may be committed before that.
+        package var isVerified = false
         /// See `UploadReader`.
         package var isFromBrowser = false
         /// The form follows HTML, and not IPFS: a plus is literal, and every file has a name.
@@ -28,6 +30,7 @@ package final class SingleRequestUpload {
         /// The state must remember the result under the ID of the upload.
         package var needsRecord = false
         package var progress: ProgressReport?
+        package var makePartVerifier: PartVerifierFactory?
         /// Receives each finished entry, with the peers of the newest shard.
         package var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
 
@@ -37,7 +40,23 @@ package final class SingleRequestUpload {
             self.log = log
         }
 
-        var isSmall: Bool { expectedByteCount ?? .max <= Payload.memoryByteLimit }
+        fileprivate func makeReader(_ boundary: MultipartBoundary) -> UploadReader {
+            var limits = MultipartLimits()
+            limits.hasLiteralBackslashes = isPlainForm
+            var reader = UploadReader(
+                boundary: boundary, limits: limits, followsKubo: followsKubo,
+                isFromBrowser: isFromBrowser)
+            reader.plusIsSpace = !isPlainForm
+            reader.makeVerifier = makePartVerifier
+            return reader
+        }
+
+        /// The name of an archive does not matter.
+        fileprivate func makeArchiveReader(_ boundary: MultipartBoundary) -> UploadReader {
+            var reader = UploadReader(boundary: boundary)
+            reader.makeVerifier = makePartVerifier
+            return reader
+        }
     }
 
     private let maker: UploadMaker
@@ -47,11 +66,6 @@ package final class SingleRequestUpload {
     private var session: UploadSession?
 
     package init(_ id: UploadID, _ request: Request, maker: UploadMaker) async throws {
-        var request = request
-        // A small body is stored again faster than it is compared.
-        if request.isSmall, request.parameters.format == .unixfs {
-            request.parameters.reusesNewestVersion = false
-        }
         self.maker = maker
         self.request = request
         if let small = try await Self.openSmallEdit(id, request, maker) {
@@ -119,17 +133,14 @@ package final class SingleRequestUpload {
         let parameters = request.parameters
         guard parameters.format != .tar else {
             return TarContent(
-                parameters, form: request.boundary.map { UploadReader(boundary: $0) },
+                parameters, form: request.boundary.map(request.makeArchiveReader),
                 byteCount: request.expectedByteCount, isResumable: false,
                 pipeline: try maker.makePipeline(parameters, session))
         }
         guard let boundary = request.boundary else {
             return try RawFileContent(name: "", pipeline: maker.makePipeline(parameters, session))
         }
-        var form = UploadReader(
-            boundary: boundary, followsKubo: request.followsKubo,
-            isFromBrowser: request.isFromBrowser)
-        form.plusIsSpace = !request.isPlainForm
+        let form = request.makeReader(boundary)
         guard parameters.format != .car else {
             let archive = ArchiveImport(
                 sink: session, storage: maker.peer.storage, slabs: maker.slabs)
@@ -141,7 +152,8 @@ package final class SingleRequestUpload {
         tree.reader = form
         tree.requiresNames = request.isPlainForm
         tree.splitsRoots =
-            try request.followsKubo && parameters.target == nil && !parameters.importOptions().wrap
+            try request.followsKubo && !request.isVerified && parameters.target == nil
+            && !parameters.importOptions().wrap
         return tree
     }
 
@@ -151,7 +163,7 @@ package final class SingleRequestUpload {
     {
         let parameters = request.parameters
         guard parameters.target != nil, !request.needsRecord, parameters.format == .unixfs,
-            parameters.base == nil, request.isSmall
+            parameters.base == nil, Payload.fitsInMemory(request.expectedByteCount)
         else { return nil }
         var (options, token) = try await maker.admit(parameters, author: request.author)
         options.expectedByteCount = request.expectedByteCount

@@ -9,11 +9,15 @@ package final class UploadBody {
     /// What was received and not handed out yet.
     private var received = ByteBuffer()
     private let count: (Int) -> Void
+    private let ended: () async throws -> Void
     private var isEnded = false
 
-    /// - Parameter count: Told how many bytes each receive brought.
+    /// - Parameters:
+    ///   - ended: Called after the last byte. Its error takes the place of the body's end.
+    ///   - count: Told how many bytes each receive brought.
     package init<Body: AsyncSequence & Sendable>(
-        _ body: Body, isCompressed: Bool, count: @escaping (Int) -> Void
+        _ body: Body, isCompressed: Bool, count: @escaping (Int) -> Void,
+        ended: @escaping () async throws -> Void = {}
     ) where Body.Element == ByteBuffer {
         // Created on first use: a request yields its body once, and may still be forwarded.
         var source: Body.AsyncIterator?
@@ -23,6 +27,7 @@ package final class UploadBody {
         }
         inflater = isCompressed ? GzipInflater() : nil
         self.count = count
+        self.ended = ended
     }
 
     /// The next piece, at most `ImportPipeline.maximumRunByteCount` long; `nil` at the end.
@@ -35,6 +40,7 @@ package final class UploadBody {
                 } else {
                     isEnded = true
                     try inflater?.finish()
+                    try await ended()
                 }
             }
             if inflater != nil {

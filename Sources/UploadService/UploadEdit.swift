@@ -14,15 +14,19 @@ struct UploadEdit {
     let editor: DatasetEditor
     let path: DatasetPath
     let destination: EditDestination
+    private(set) var terms = PutTerms()
 
     /// - Parameter plan: Of the upload that has the payload.
-    init(_ target: UploadTarget, plan: CommitMachine.Plan, editor: DatasetEditor) {
+    init(_ target: UploadTarget, allowsBase: Bool, plan: CommitMachine.Plan, editor: DatasetEditor)
+    {
         var options = plan.options
         (options.base, options.sources, options.expectedByteCount) = (nil, [], nil)
         self.editor = editor
         path = target.path
         destination = EditDestination(
             options: options, intent: plan.intent, quotaByteCount: plan.quotaByteCount)
+        terms.condition = target.condition
+        terms.keepsAllBlocks = !allowsBase
     }
 
     /// The link to the entry that a version has at the edit's path.
@@ -49,7 +53,7 @@ struct UploadEdit {
             entry.cid, totals: archive == nil ? (fileCount, content.contentByteCount) : nil,
             from: payload, reusedByteCount: reuse?.reusedByteCount ?? 0, omittingBlocksOf: layers,
             at: EditPath(path),
-            in: destination)
+            in: destination, on: terms)
         let root = outcome.root.map {
             ImportedEntry(
                 path: [], cid: $0.cid, cumulativeByteCount: $0.cumulativeByteCount,

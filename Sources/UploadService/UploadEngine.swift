@@ -61,11 +61,14 @@ final class UploadEngine: @unchecked Sendable {
         var last: UploadCheckpoint?
         while let checkpoint = try await workers.run({ [journal] in try journal.next() }) {
             session.exchangeEnvelopeLog(with: checkpoint.envelopes)
+            if session.hasBase {
+                session.lostBaseShards = try Self.reading(of: checkpoint).lostBaseShards
+            }
             try await content.replay(checkpoint.records)
             last = checkpoint
         }
         guard let last else { return }
-        let reading = try JSONDecoder().decode(BodyReading.self, from: Data(last.reader))
+        let reading = try Self.reading(of: last)
         try await session.resume(rest: last.rest, reuseChecksum: reading.reuseChecksum)
         try await content.resume(
             reading, tail: last.tail, contentByteCount: last.contentByteCount)
@@ -73,6 +76,10 @@ final class UploadEngine: @unchecked Sendable {
         savedLength = length
         takenByteCount = last.offset
         acknowledged.store(last.offset, ordering: .relaxed)
+    }
+
+    private static func reading(of checkpoint: UploadCheckpoint) throws -> BodyReading {
+        try JSONDecoder().decode(BodyReading.self, from: Data(checkpoint.reader))
     }
 
     /// - Throws: When the client has said another length before, or sent more already.
@@ -93,14 +100,14 @@ final class UploadEngine: @unchecked Sendable {
     ///   - acknowledged: Told each offset that is acknowledged before the body has ended.
     /// - Throws: `UploadInterrupted` when the body was cut; after anything else this is of no more use.
     func append(
-        _ body: UploadBody, ended: @Sendable () async -> Bool,
+        _ body: UploadBody, ended: @Sendable () async throws -> Bool,
         acknowledged: @escaping @Sendable (Int) -> Void
     ) async throws {
         let interruption: (any Error)?
         let isWhole: Bool
         do {
             interruption = try await take(body, acknowledged: acknowledged)
-            isWhole = await ended()
+            isWhole = try await ended()
             try await completeCheckpoint()
             // A length is said once.
             if takenByteCount > offset || length != savedLength {
@@ -200,6 +207,7 @@ final class UploadEngine: @unchecked Sendable {
         // Unowned, because this engine owns the content that keeps the closure.
         try await content.beginCheckpoint { [unowned self] imported in
             reading.reuseChecksum = session.reuseChecksum
+            reading.lostBaseShards = session.lostBaseShards
             let (rest, synced) = try await session.checkpoint()
             saving = synced
             let checkpoint = UploadCheckpoint(

@@ -71,7 +71,7 @@ extension UploadMaker {
         async throws -> EditDestination
     {
         let destination = try await destination(for: parameters, by: token)
-        try await editor.checkTarget(target.path, isFile: target.isFile, in: destination)
+        try await editor.checkTarget(target, in: destination)
         return destination
     }
 

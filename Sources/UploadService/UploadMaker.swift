@@ -65,13 +65,17 @@ package final class UploadMaker: Sendable {
             // A partial CAR has only new blocks. Any other body may repeat the stored ones.
             if parameters.totals.fileCount == nil { expectedByteCount = nil }
         }
+        // A small body is stored again faster than it is compared.
+        let isSmall = parameters.format == .unixfs && Payload.fitsInMemory(expectedByteCount)
+        let isCompared = parameters.base != nil || parameters.reusesNewestVersion && !isSmall
         var attempt = 1
         while true {
-            let base = try await base(parameters, of: options.name, for: token)
+            let base =
+                try await isCompared ? base(parameters, of: options.name, for: token) : nil
             options.base = base?.layout
             // With a base only new blocks need capacity, and their amount is not known yet.
             options.expectedByteCount = base == nil ? expectedByteCount : nil
-            if parameters.reusesNewestVersion, let expectedByteCount {
+            if isCompared, parameters.reusesNewestVersion, let expectedByteCount {
                 try await checkRoomBesideBase(for: expectedByteCount, options)
             }
             if leader == nil {
@@ -135,7 +139,10 @@ package final class UploadMaker: Sendable {
         session.mayReadStoredBlocks = token?.mayListAllPins ?? !owners.hasAccessControl
         session.mayCreatePlainPins = token?.isRestricted != true
         session.attributes = editor.drafts.reader.attributes
-        session.edit = parameters.target.map { UploadEdit($0, plan: plan, editor: editor) }
+        session.token = token
+        session.edit = parameters.target.map {
+            UploadEdit($0, allowsBase: parameters.allowsBase, plan: plan, editor: editor)
+        }
         return session
     }
 
@@ -155,7 +162,6 @@ package final class UploadMaker: Sendable {
     private func base(_ parameters: AddParameters, of dataset: String, for token: TokenRecord?)
         async throws -> UploadBase?
     {
-        guard parameters.base != nil || parameters.reusesNewestVersion else { return nil }
         let reference = parameters.base ?? dataset
         guard !owners.hasAccessControl || token != nil else { throw BaseError.forbidden(reference) }
         let name: BaseName =

@@ -52,7 +52,7 @@ package actor UploadResource {
         /// The body is wanted.
         let accept: @Sendable () -> Void
         /// Told after the body, whether it was that, and was not cut.
-        let wasWhole: @Sendable () async -> Bool
+        let wasWhole: @Sendable () async throws -> Bool
         /// Told offsets while the body goes on.
         let acknowledged: @Sendable (Int) -> Void
         /// Ends the body.
@@ -60,7 +60,8 @@ package actor UploadResource {
 
         package init(
             admit: @escaping @Sendable () throws -> UploadSlot?,
-            accept: @escaping @Sendable () -> Void, wasWhole: @escaping @Sendable () async -> Bool,
+            accept: @escaping @Sendable () -> Void,
+            wasWhole: @escaping @Sendable () async throws -> Bool,
             acknowledged: @escaping @Sendable (Int) -> Void,
             interrupt: @escaping @Sendable () -> Void
         ) {
@@ -144,7 +145,7 @@ package actor UploadResource {
                     body,
                     ended: {
                         await self.bodyEnded()
-                        return await sender.wasWhole()
+                        return try await sender.wasWhole()
                     }, acknowledged: sender.acknowledged)
                 let isEnd = isLast || endsAtLength && engine.length == engine.offset
                 guard isEnd else { return UploadResult?.none }

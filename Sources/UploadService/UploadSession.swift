@@ -36,6 +36,8 @@ final class UploadSession: BlockSink {
     var mayReadStoredBlocks = false
     /// The additional roots of a CAR become plain pins.
     var mayCreatePlainPins = true
+    /// Decides which other datasets a warning may mention.
+    var token: TokenRecord?
     /// Takes the root instead of a pin.
     var edit: UploadEdit?
     /// Derives the attributes of a new version. Without it, all of its files count as new.
@@ -73,6 +75,11 @@ final class UploadSession: BlockSink {
     var isIndexed: Bool { layer.index != nil }
     var hasBase: Bool { base != nil }
     var baseSelection: BaseSelection? { base?.selection }
+    /// See `UploadBase.lostShards`; `nil` if there are none.
+    var lostBaseShards: [String: Int]? {
+        get { base.flatMap { $0.lostShards.isEmpty ? nil : $0.lostShards } }
+        set { base?.lostShards = newValue ?? [:] }
+    }
     var reuseChecksum: UInt64? {
         inherited.map { $0.checksum ^ (base?.checksum ?? 0) } ?? base?.checksum
     }
@@ -108,7 +115,7 @@ final class UploadSession: BlockSink {
     func put(_ cid: CID, _ block: BlockBytes) async throws {
         guard base != nil || inherited != nil else { return try await layer.put(cid, block) }
         guard try layer.isNew(cid) else { return }
-        if let reused = try await base?.take(cid) {
+        if let reused = try await base?.takeIfReadable(cid) {
             layer.list(cid, at: reused, bytes: block.unframed)
         } else if let stored = try inherited?.find(cid, byteCount: block.byteCount) {
             adopt(cid, stored, bytes: block.unframed)
@@ -235,7 +242,7 @@ final class UploadSession: BlockSink {
 
     private func replay(_ cid: CID, byteCount: Int, bytes: [UInt8]?) async throws {
         guard try layer.isNew(cid) else { return }
-        if let reused = try await base?.take(cid) {
+        if let reused = try await base?.takeAgain(cid) {
             (bytes ?? []).withUnsafeBytes {
                 layer.list(cid, at: reused, bytes: bytes == nil ? nil : $0)
             }
@@ -268,7 +275,14 @@ final class UploadSession: BlockSink {
         let start = ContinuousClock.now
         let entry = try await content.finish()
         try entry.cid.checkIsExpected(root)
-        if let edit { return try await put(entry, of: content, with: edit) }
+        if let edit {
+            var result = try await put(entry, of: content, with: edit)
+            result.edit = try await peer.driver.read(.applied) {
+                [document = result.edit, owner = edit.destination.owner, token] state in
+                document.map { state.addingNameWarnings(to: $0, owner: owner, for: token) }
+            }
+            return result
+        }
         let newShards = try await seal(entry.cid, of: content)
         let summary = summary(of: content, root: entry)
         var siblings: [ImportedEntry] = []
@@ -293,12 +307,12 @@ final class UploadSession: BlockSink {
             entry: entry, reuse: hasBase ? (summary.storedByteCount, summary.reusedByteCount) : nil,
             archive: content.archiveSummary, siblings: siblings)
         return try await peer.driver.read {
-            [id, unpacked = content.unpackedTotals, compressedSizes] state in
+            [id, unpacked = content.unpackedTotals, compressedSizes, token] state in
             var result = result
             result.compression = compressedSizes
             result.unpacked = unpacked
             result.dataset = state.addedVersion(of: id)
-            result.warning = state.spreadWarning(ofRoot: entry.cid)
+            result.warning = state.warning(ofUpload: id, for: token)
             let files = newShards.last.flatMap(state.shard).map(state.files(of:)) ?? []
             let holders = files.flatMap(\.copies).map(\.peer)
             if holders.contains(where: { state.owner(of: $0) != $0 }) { result.disks = holders }

@@ -292,8 +292,11 @@ struct SilentClientHandlerTests {
         try connection.receive(someBytes)
         connection.askToRead()
         connection.advanceTime(by: .milliseconds(9_999))
-        #expect(!connection.isClosed)
+        try connection.checkForError()
         connection.advanceTime(by: .milliseconds(1))
+        #expect(throws: IdleTimeout(seconds: 10)) { try connection.checkForError() }
+        #expect(!connection.isClosed)
+        connection.advanceTime(by: SilentClientHandler.responseTime)
         #expect(connection.isClosed)
     }
 

@@ -3,6 +3,8 @@ import Pinset
 
 /// Changes to a draft that are applied together or not at all.
 package struct DraftRequest: Sendable {
+    package typealias Condition = @Sendable (DraftSnapshot) async throws -> Void
+
     /// A draft holds files, symlinks and single directories, so a subtree must be flattened.
     package enum Changes: Sendable {
         /// Derives the changes from a view that includes the earlier requests of the batch.
@@ -47,7 +49,7 @@ package struct DraftRequest: Sendable {
     /// Fills the counts of the result, which takes one more lookup for each change.
     package var countsEntries = false
     /// Throws to fail the request, atomically with the write. It then gets a batch of its own.
-    package var condition: (@Sendable (DraftSnapshot) async throws -> Void)?
+    package var condition: Condition?
 
     package init(_ changes: Changes, payload: Payload = .none) {
         self.changes = changes

@@ -18,6 +18,7 @@ extension DatasetEditor {
     /// - Parameter flatten: Returns the changes with the given time, the same on every call.
     func writeToDraft(
         _ payload: Payload, in destination: EditDestination, _ mode: Mode,
+        if condition: DraftRequest.Condition? = nil,
         flatten: @escaping @Sendable (Int64) -> any ChangeSource
     ) async throws -> EditOutcome {
         let time = Self.now
@@ -29,7 +30,9 @@ extension DatasetEditor {
         let changes: DraftRequest.Changes =
             first.count <= Self.listedChangeLimit
             ? .list(first) : .stream { flatten(time) }
-        return try await write(DraftRequest(changes, payload: payload), to: destination, mode)
+        var request = DraftRequest(changes, payload: payload)
+        request.condition = condition
+        return try await write(request, to: destination, mode)
     }
 
     func removeInDraft(_ paths: [EditPath], in destination: EditDestination, _ mode: Mode)

@@ -7,16 +7,17 @@ import Pinset
 /// What clients learn before an edit or a commit. The state must be current.
 extension DatasetEditor {
     /// Fails if an upload to this path would, whatever it contains.
-    package func checkTarget(
-        _ path: DatasetPath, isFile: Bool = false, in destination: EditDestination
-    ) async throws {
+    package func checkTarget(_ target: UploadTarget, in destination: EditDestination) async throws {
         let address = DraftAddress(destination.options, draft: destination.draft)
         try await drafts.reader.read(address, linearizable: false) { snapshot in
-            try await snapshot.view.checkDirectories(of: path)
-            guard isFile, snapshot.root != nil || snapshot.draft != nil,
-                try await snapshot.view.toleratingLoss.entry(at: EditPath(path))?.kind == .directory
-            else { return }
-            throw EditError.typeConflict(try EditPath(path), existing: .directory, needed: .file)
+            let (path, view) = (try EditPath(target.path), snapshot.view.toleratingLoss)
+            try await snapshot.view.checkDirectories(of: target.path)
+            if target.isFile, snapshot.root != nil || snapshot.draft != nil,
+                try await view.entry(at: path)?.kind == .directory
+            {
+                throw EditError.typeConflict(path, existing: .directory, needed: .file)
+            }
+            if let condition = target.condition { try await view.check(condition, at: path) }
         }
     }
 
@@ -98,6 +99,10 @@ extension EditPath {
 }
 
 extension DraftView {
+    func check(_ condition: EntryCondition, at path: EditPath) async throws {
+        try await condition.check { try await entry(at: path)?.entry?.cid }
+    }
+
     /// Checks that all components before the last slash are directories or missing.
     fileprivate func checkDirectories(of path: DatasetPath) async throws {
         let target = try EditPath(path)

@@ -55,7 +55,7 @@ package final class DatasetEditor: Sendable {
     package func put(
         _ root: CID, totals: (fileCount: Int, byteCount: UInt64)?, from payload: Payload,
         reusedByteCount: Int = 0, omittingBlocksOf layers: [IndexedLayer] = [], at path: EditPath,
-        in destination: EditDestination
+        in destination: EditDestination, on terms: PutTerms = PutTerms()
     ) async throws -> EditOutcome {
         try destination.checkCIDOptions(of: root, recorded: nil)
         let tree = try await tree(of: payload, over: layers)
@@ -68,11 +68,15 @@ package final class DatasetEditor: Sendable {
         }
         let edit = TreeEdit(
             operation: .put(entry, at: path), payload: payload, reusedByteCount: reusedByteCount,
-            omittedLayers: layers.map(\.id))
+            omittedLayers: layers.map(\.id), terms: terms)
+        var condition: DraftRequest.Condition?
+        if let required = terms.condition {
+            condition = { try await $0.view.check(required, at: path) }
+        }
         var outcome =
             destination.draft == nil
             ? try await apply(edit, to: destination, .apply)
-            : try await writeToDraft(payload, in: destination, .apply) { [entry] in
+            : try await writeToDraft(payload, in: destination, .apply, if: condition) { [entry] in
                 tree.flatten(entry, at: path, time: $0)
             }
         outcome.document.entry = root.description

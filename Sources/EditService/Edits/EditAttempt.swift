@@ -1,6 +1,7 @@
 import ClusterCore
 import DatasetEditing
 import Importer
+import IngestAPI
 import Logging
 import Multiformats
 import NIOCore
@@ -85,7 +86,7 @@ struct EditAttempt {
             copiedShardByteLimit: isCommit ? 0 : Self.copiedShardByteLimit)
         // The tree need not change when a file is put again to replace a lost copy.
         if !blocks.memory.isEmpty, case .put(let entry, _) = edit.operation,
-            try await hasUnusableShard()
+            try await keepsMemoryPayload()
         {
             try await nodes.addTargets(of: [entry.cid], isFlat: false)
         }
@@ -113,6 +114,7 @@ struct EditAttempt {
         let listed = absorbed.isEmpty && !isCommit ? 0 : added
         content.reusedByteCount = sharesLayers ? kept + listed : builder.borrowedByteCount
         content.composition = Composition(sharesLayers: sharesLayers, absorbed: absorbed)
+        if sharesLayers, try await keepsNewBlocks() { content.composition?.keepsNewBlocks = true }
         try await commit(content, of: sealed, in: builder, reading: editor.tree(blocks))
         return result
     }
@@ -139,6 +141,10 @@ struct EditAttempt {
         let changes: any ChangeSource
         switch edit.operation {
         case .put(let entry, let path):
+            try await edit.terms.condition?.check {
+                guard let root else { return nil }
+                return try await tree.entry(at: path, in: root)?.cid
+            }
             changes = ChangeBatch([PathChange(path, .put(entry))]).source
         case .duplicate(let entry, let from, let to):
             guard let root, try await tree.entry(at: from, in: root)?.cid == entry.cid else {
@@ -220,7 +226,16 @@ struct EditAttempt {
         return !Set(listed).isSuperset(of: edit.omittedLayers)
     }
 
-    private func hasUnusableShard() async throws -> Bool {
+    /// Whether the stack must stay even if its root is stored already. A draft does not record
+    /// whether its writes have allowed a base.
+    private func keepsNewBlocks() async throws -> Bool {
+        guard edit.terms.keepsAllBlocks || basis.writes.contains(where: { $0.byteCount > 0 })
+        else { return false }
+        return try await editor.peer.driver.read(.applied) { $0.clusterVersion >= 9 }
+    }
+
+    private func keepsMemoryPayload() async throws -> Bool {
+        if edit.terms.keepsAllBlocks { return true }
         guard let base = basis.base?.upload else { return false }
         return try await editor.peer.driver.read { !$0.unusableShards(ofLayout: base).isEmpty }
     }

@@ -1,8 +1,19 @@
 import DatasetEditing
+import IngestAPI
 import Multiformats
 import NIOCore
 import ShardPlanner
 import ShardReading
+
+/// What the sender of a payload requires of its edit.
+package struct PutTerms: Sendable {
+    /// On the entry that the payload replaces.
+    package var condition: EntryCondition?
+    /// The result must not depend on stored copies of the payload's blocks.
+    package var keepsAllBlocks = false
+
+    package init() {}
+}
 
 /// A change to the newest version of a dataset. It can be applied to any version, repeatedly.
 struct TreeEdit: Sendable {
@@ -25,6 +36,7 @@ struct TreeEdit: Sendable {
     var reusedByteCount = 0
     /// The layers of that base, if the payload does not list the blocks that it took from them.
     var omittedLayers: [UploadID] = []
+    var terms = PutTerms()
     /// In a dry run, has the blocks that would be the payload.
     var source: DatasetReader?
     /// Where the entry of a copy has its attributes.

@@ -25,6 +25,11 @@ package enum Payload: Sendable {
     /// The size up to which blocks stay in memory.
     package static let memoryByteLimit = 1 << 20
 
+    /// - Parameter byteCount: Of a body; `nil` if it is unknown.
+    package static func fitsInMemory(_ byteCount: Int?) -> Bool {
+        byteCount ?? .max <= memoryByteLimit
+    }
+
     package var memoryByteCount: Int {
         guard case .blocks(let blocks) = self else { return 0 }
         return blocks.reduce(0) { $0 + $1.bytes.count }

@@ -43,6 +43,8 @@ struct HeaderValueReader {
 
     private let bytes: UnsafeRawBufferPointer
     private var at = 0
+    /// Browsers and curl send a backslash as it is, and other clients escape only it and the quote.
+    var hasLiteralBackslashes = false
     private var parameterCount = 0
 
     init(_ bytes: UnsafeRawBufferPointer) {
@@ -106,7 +108,7 @@ struct HeaderValueReader {
             let byte = bytes[at]
             at += 1
             if byte == UInt8(ascii: "\"") { return value }
-            if byte == UInt8(ascii: "\\"), at < bytes.count, isSpecial(bytes[at]) {
+            if byte == UInt8(ascii: "\\"), at < bytes.count, isEscapable(at: at) {
                 value.append(bytes[at])
                 at += 1
             } else {
@@ -114,6 +116,14 @@ struct HeaderValueReader {
             }
         }
         throw .unterminatedQuote(parameter: String(decoding: name, as: UTF8.self))
+    }
+
+    private func isEscapable(at index: Int) -> Bool {
+        guard hasLiteralBackslashes else { return isSpecial(bytes[index]) }
+        let quote = UInt8(ascii: "\"")
+        // The last quote closes the value.
+        if bytes[index] == quote { return bytes[(index + 1)...].contains(quote) }
+        return bytes[index] == UInt8(ascii: "\\")
     }
 
     private mutating func skipBlanks() {

@@ -11,6 +11,8 @@ package struct MultipartLimits: Equatable, Sendable {
     package var skippedByteCount = 64 << 10
     /// Spaces and tabs after a boundary.
     package var paddingByteCount = 256
+    /// Whether file names follow HTML, which does not escape with a backslash. See `HeaderValueReader`.
+    package var hasLiteralBackslashes = false
 
     package init() {}
 }

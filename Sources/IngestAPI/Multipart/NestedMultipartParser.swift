@@ -39,10 +39,11 @@ struct NestedMultipartParser {
             throw located(.headerValue(field: "Content-Type", .nestedTooDeeply))
         }
         guard header.fieldName.isEmpty else { return event }
-        return .partBegin(
-            PartHeader(
-                kind: header.kind, fieldName: initial.fieldName, filename: header.filename,
-                isFilenameDecoded: header.isFilenameDecoded))
+        var named = PartHeader(
+            kind: header.kind, fieldName: initial.fieldName, filename: header.filename,
+            isFilenameDecoded: header.isFilenameDecoded)
+        named.declarations = header.declarations
+        return .partBegin(named)
     }
 
     /// Call at the end of the enclosing part. Throws if the nested body is truncated or empty.

@@ -18,6 +18,8 @@ package struct PartHeader: Equatable, Sendable, Codable {
     /// The `kind` of such a part is `directory`. A release that ignores this field in a journal
     /// therefore rejects the rest of the part instead of storing MIME framing as file content.
     let nestedBoundary: MultipartBoundary?
+    /// The fields that declare a checksum or a range; `nil` if there are none.
+    var declarations: [DeclaredField]?
 
     /// Reads the fields of a part, which stand between its boundary line and the empty line.
     init(
@@ -26,6 +28,7 @@ package struct PartHeader: Equatable, Sendable, Codable {
         var disposition: Disposition?
         var type: PartType?
         var fields = HeaderFields(head)
+        var declared: [DeclaredField] = []
         var count = 0
         while let (name, value) = try fields.next() {
             count += 1
@@ -34,12 +37,14 @@ package struct PartHeader: Equatable, Sendable, Codable {
             }
             if name.equalsIgnoringCase("content-disposition") {
                 guard disposition == nil else { throw .headerFieldTwice("Content-Disposition") }
-                disposition = try readDisposition(value)
+                disposition = try readDisposition(value, limits)
             } else if name.equalsIgnoringCase("content-type") {
                 guard type == nil else { throw .headerFieldTwice("Content-Type") }
                 type = try readType(value)
             } else if name.equalsIgnoringCase("content-transfer-encoding") {
                 try requireIdentity(value)
+            } else if let field = DeclaredField(inPart: name, value: value) {
+                declared.append(field)
             }
         }
         guard let disposition else { throw .dispositionMissing }
@@ -50,6 +55,7 @@ package struct PartHeader: Equatable, Sendable, Codable {
         fieldName = disposition.fieldName
         filename = disposition.filename
         isFilenameDecoded = disposition.isFilenameDecoded
+        declarations = declared.isEmpty ? nil : declared
     }
 
     package init(
@@ -138,10 +144,11 @@ private struct Disposition {
 
 /// Takes `form-data`, and `attachment` and `file` of older clients: the type decides nothing here.
 private func readDisposition(
-    _ value: UnsafeRawBufferPointer
+    _ value: UnsafeRawBufferPointer, _ limits: MultipartLimits = MultipartLimits()
 ) throws(MultipartProblem) -> Disposition {
     do throws(HeaderValueError) {
         var reader = HeaderValueReader(value)
+        reader.hasLiteralBackslashes = limits.hasLiteralBackslashes
         _ = try reader.value()
         var plain: (name: [UInt8]?, filename: [UInt8]?, extended: [UInt8]?)
         while let (name, value) = try reader.nextParameter() {

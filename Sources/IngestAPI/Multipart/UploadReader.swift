@@ -41,6 +41,9 @@ package struct UploadReader {
     private let isFromBrowser: Bool
     /// Kubo's client encodes a space in a file name as a plus. Other HTTP clients do not.
     package var plusIsSpace = true
+    /// Without it, a part that declares a checksum is refused. A reader with it cannot be resumed.
+    package var makeVerifier: PartVerifierFactory?
+    private var verifier: (any PartVerifier)?
     /// A part with an empty file name that has had no content yet.
     private var unchosen: UploadEntry?
     /// The content that follows the `beginFile` of such a part.
@@ -82,6 +85,7 @@ package struct UploadReader {
     ) throws(UploadError) -> Event? {
         if let bytes = firstBytes.take() { return .data(bytes) }
         while let event = try parserNext(&input) {
+            try verify(event)
             switch event {
             case .partBegin(let header):
                 if let event = try begin(header) { return event }
@@ -120,6 +124,29 @@ package struct UploadReader {
             return try flattenedNext(&input)
         } catch {
             throw .multipart(error)
+        }
+    }
+
+    private mutating func verify(_ event: MultipartParser.Event) throws(UploadError) {
+        let part = parser.state.partCount
+        if case .partBegin(let header) = event {
+            let enclosing = nested == nil ? nil : rest.pending?.declarations
+            if let field = (enclosing ?? (makeVerifier == nil ? header.declarations : nil))?.first {
+                throw .declaration(
+                    part: part,
+                    "\(field.name) cannot be verified in a resumable upload or on a nested form; "
+                        + "omit it, or POST a plain form to /add/NAME/")
+            }
+        }
+        do {
+            switch event {
+            case .partBegin(let header):
+                verifier = try header.declarations.flatMap { try makeVerifier?($0) }
+            case .data(let bytes): verifier?.append(bytes)
+            case .partEnd: try verifier.take()?.verify()
+            }
+        } catch {
+            throw .declaration(part: part, "\(error)")
         }
     }
 
@@ -200,6 +227,8 @@ package enum UploadError: Error, CustomStringConvertible {
     case entry(part: Int, UploadEntryError)
     case directoryWithBody(part: Int, path: String)
     case symlinkTargetTooLong(part: Int, limit: Int)
+    /// A checksum or a range in the part's header is wrong, or cannot be verified.
+    case declaration(part: Int, String)
     case noEntries
     case noFileChosen
 
@@ -213,6 +242,8 @@ package enum UploadError: Error, CustomStringConvertible {
             "part \(part): directory “\(path)” has a body; a directory part must be empty"
         case .symlinkTargetTooLong(let part, let limit):
             "part \(part): the symlink target is longer than \(limit) bytes"
+        case .declaration(let part, let problem):
+            "part \(part): \(problem)"
         case .noEntries:
             "the form has no parts; send at least one file"
         case .noFileChosen:

@@ -35,6 +35,8 @@ package struct AddParameters: Equatable, Sendable {
     package var baseOwner: String?
     /// Takes the newest version of the dataset as the base, if there is one. No query expresses it.
     package var reusesNewestVersion = false
+    /// Whether stored blocks may take the place of those that the client sends.
+    package var allowsBase: Bool { base != nil || reusesNewestVersion }
     /// Set if the upload edits the dataset `pin.name`.
     package var target: UploadTarget?
     /// Not part of the query.

@@ -13,6 +13,8 @@ package struct UploadTarget: Equatable, Sendable {
     package var datasetID: Int?
     /// The body is the file at `path`, without a form. No query expresses it.
     package var isFile = false
+    /// On the file that it replaces. No query expresses it.
+    package var condition: EntryCondition?
 
     static let names = ["target", "draft", "temporary", "dataset-id"]
 

@@ -22,6 +22,10 @@ package struct VersionParameters: Equatable, Sendable {
     /// - Parameter name: Of the dataset; empty for a plain pin.
     init(_ reader: inout ParameterReader, name: String) throws(ParameterError) {
         message = try Self.text("message", &reader, isMultiline: true) ?? ""
+        // An unset shell variable must not remove the condition.
+        guard !reader.isEmpty("if-version") else {
+            throw .invalid(name: "if-version", value: "", expected: "a version number, or 0")
+        }
         expectedVersion = try reader.number("if-version", in: 0...Int.max)
         batch = try Self.text("batch", &reader)
         number = try reader.number("version-number", in: 1...Int.max)

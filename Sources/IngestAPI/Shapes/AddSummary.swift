@@ -5,6 +5,8 @@ package struct AddSummary: Equatable, Sendable, Codable {
     /// The version and its root are absent for a write to a draft.
     package var version: Int?
     package var root: String?
+    /// The path and query that read the file or list the directory.
+    package var url: String?
     /// False if the dataset already had this content.
     package var changed: Bool
     /// The files in the request. The counts are absent if an earlier request was repeated.
@@ -16,7 +18,7 @@ package struct AddSummary: Equatable, Sendable, Codable {
     package var warning: String?
 
     private enum CodingKeys: String, CodingKey {
-        case dataset, draft, version, root, changed, files, warning
+        case dataset, draft, version, root, url, changed, files, warning
         case receivedBytes = "received_bytes"
         case storedBytes = "stored_bytes"
         case toleratedFailures = "tolerated_failures"

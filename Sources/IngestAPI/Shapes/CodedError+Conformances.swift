@@ -26,7 +26,7 @@ extension UploadError: CodedError {
         switch self {
         case .multipart(let error): error.errorCode
         case .entry(_, .path), .symlinkTargetTooLong: .badPath
-        case .entry, .directoryWithBody: .badMultipart
+        case .entry, .directoryWithBody, .declaration: .badMultipart
         case .noEntries, .noFileChosen: .emptyUpload
         }
     }

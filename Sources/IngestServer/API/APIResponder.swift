@@ -44,26 +44,23 @@ package struct APIResponder: HTTPResponder {
         var actor = AuditActor(clientOf: context)
         var response: Response
         do {
-            let target = try Self.target(of: request)
-            let match = try table.match(request.method, target.path)
-            route = match.route
-            actor.request = "\(request.method) \(match.route.label)"
-            var call = APICall(
-                request: request, target: target, context: context, argument: match.argument,
-                subpath: match.subpath)
-            try await authorize(&call, for: match.route, actor: &actor)
+            let (matched, made) = try makeCall(of: request, context: context)
+            var call = made
+            route = matched
+            actor.request = "\(request.method) \(matched.label)"
+            try await authorize(&call, for: matched, actor: &actor)
             if request.method == .get || request.method == .head {
-                response = try await run(match.route, call)
+                response = try await run(matched, call)
             } else {
                 // Kubo's read commands and plans use POST.
-                let fence = match.route.scopes.contains(.read) ? nil : try admission.admit()
-                response = try await actor.serve(behind: fence) { try await run(match.route, call) }
+                let fence = matched.scopes.contains(.read) ? nil : try admission.admit()
+                response = try await actor.serve(behind: fence) { try await run(matched, call) }
             }
         } catch  where ClientConnection.current?.isCancelled == true {
             response = Response(status: .clientClosedRequest)
         } catch {
             response = await failure(
-                error, traits: route?.traits ?? [],
+                error, of: request.head, traits: route?.traits ?? [],
                 path: request.head.path.map { RequestTarget.redacted($0) }, requestID: requestID)
         }
         ClientConnection.current?.markIfLast(&response)
@@ -86,6 +83,22 @@ package struct APIResponder: HTTPResponder {
             route: route?.label ?? "other", status: response.status.code,
             after: start.duration(to: .now))
         return response
+    }
+
+    private func makeCall(of request: Request, context: APIContext) throws -> (Route, APICall) {
+        let target = try Self.target(of: request)
+        let match = try table.match(request.method, target.path)
+        if match.route.pattern.hasSubpath, match.subpath.isEmpty,
+            let expanded = try RequestTarget.expandingPathParameter(in: request.head.path ?? "")
+        {
+            var head = request.head
+            head.path = expanded
+            return try makeCall(of: Request(head: head, body: request.body), context: context)
+        }
+        let call = APICall(
+            request: request, target: target, context: context, argument: match.argument,
+            subpath: match.subpath)
+        return (match.route, call)
     }
 
     /// - Parameter actor: Gets the client's token once that is verified, even if it is refused.
@@ -163,7 +176,7 @@ package struct APIResponder: HTTPResponder {
         } catch {
             let path = target.path.map { String(decoding: $0, as: UTF8.self) }
             response = await failure(
-                error, traits: [], path: "/" + path.joined(separator: "/"),
+                error, of: request.head, traits: [], path: "/" + path.joined(separator: "/"),
                 requestID: Self.requestID(request.headers[.requestID]))
         }
         if request.method == .head { Self.removeBody(of: &response) }
@@ -211,10 +224,31 @@ package struct APIResponder: HTTPResponder {
 
     // MARK: Failures
 
+    /// Browsers, wget and others have only a password, and send it only after a challenge.
+    private static func offersBasic(to request: HTTPRequest) -> Bool {
+        let (path, headers) = (request.path ?? "", request.headerFields)
+        if ["/ipfs/", "/drafts/content"].contains(where: path.hasPrefix) { return true }
+        let uploads = [APIPath.add, APIPath.uploads, "/api/v0/add", "/api/v0/dag/import"]
+        // A browser would cover the web UI with a password dialog.
+        let hasBearer = headers[.authorization]?.lowercased().hasPrefix("bearer ") == true
+        // A client that has begun to send a pipe would repeat the request with the rest of it.
+        let mayHaveSentPipe = PipedFile.isSent(by: request) && !headers.contains(.expect)
+        let isListing = path.prefix { $0 != "?" } == APIPath.uploads && request.method == .get
+        return uploads.contains(where: path.hasPrefix) && !hasBearer && !mayHaveSentPipe
+            && !isListing
+    }
+
     private func failure(
-        _ error: any Error, traits: Route.Traits, path: String?, requestID: String
+        _ error: any Error, of request: HTTPRequest, traits: Route.Traits, path: String?,
+        requestID: String
     ) async -> Response {
-        let problem = await Problem(error).namingDisks(in: resolver.driver)
+        var problem = await Problem(error).namingDisks(in: resolver.driver)
+        if PipedFile.isSent(by: request) { problem = PipedFile.withoutRetry(problem) }
+        if problem.code == .bodyCut {
+            log.notice(
+                "request body incomplete",
+                metadata: ["request": "\(requestID)", "error": "\(problem.message)"])
+        }
         // No room is an answer, not a failure, and so is the result of a probe.
         if problem.code.status >= 500, path?.prefix(while: { $0 != "?" }) != "/readyz",
             ![.noSpace, .notImplemented, .readOnly].contains(problem.code)
@@ -222,7 +256,7 @@ package struct APIResponder: HTTPResponder {
             log.error(
                 "request failed",
                 metadata: [
-                    "request": "\(requestID)", "status": "\(problem.code.status)",
+                    "request": "\(requestID)", "status": "\(problem.status.code)",
                     "error": "\(problem.message)",
                 ])
         }
@@ -244,8 +278,7 @@ package struct APIResponder: HTTPResponder {
         }
         if problem.code == .unauthorized {
             response.headers[.wwwAuthenticate] = "Bearer"
-            // Browsers, wget and others have only a password to give, and that only where they are asked for it.
-            if ["/ipfs/", "/drafts/content"].contains(where: (shown ?? "").hasPrefix) {
+            if Self.offersBasic(to: request) {
                 response.headers.append(
                     .init(name: .wwwAuthenticate, value: #"Basic realm="ingestd""#))
             }
@@ -257,6 +290,7 @@ package struct APIResponder: HTTPResponder {
             response.headers[.contentRange] = "bytes */\(count)"
         }
         response.headers[.allow] = problem.allowedMethods
+        response.headers[.acceptEncoding] = problem.acceptedEncodings
         if problem.code.isRegistered { response.headers[.contentType] = APIField.problem }
         if let offsets = problem.uploadOffsets {
             response.headers[.uploadOffset] = "\(offsets.expected)"

@@ -181,7 +181,7 @@ package struct BodyPieces {
     /// - Throws: If the connection closes before that.
     package mutating func next() async throws -> ByteBuffer? {
         guard let piece = try await iterator.next() else {
-            guard await context.bodyWasWhole() else { throw ChannelError.inputClosed }
+            guard await context.trailers() != nil else { throw ChannelError.inputClosed }
             return nil
         }
         metrics.received(piece.readableBytes)

@@ -134,7 +134,9 @@ struct RootResolver: Sendable {
             let isLikeCID = name.utf8.count >= 32
             let reason = isLikeCID ? "\(cidError)" : "not a CID"
             return Problem(
-                .badCID, "no pin\(owned) is named '\(name.prefix(255))', and it is \(reason)")
+                .badCID,
+                "no dataset\(owned) is named '\(name.prefix(255))', and it is \(reason); "
+                    + "`ingest-cli dataset ls` lists the datasets")
         case .unknownVersion(_, .latest): return Problem(.badCID, problem.message)
         case .severalOwners: return Problem(.conflict, problem.message)
         case .unknownVersion, .needsVersion3: return problem

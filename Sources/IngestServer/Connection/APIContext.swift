@@ -1,3 +1,4 @@
+import HTTPTypes
 import Hummingbird
 import Logging
 import NIOCore
@@ -12,11 +13,12 @@ package struct APIContext: RequestContext {
         channel = source.channel
     }
 
-    /// Whether the request's body came to its end; `false` also when the connection is gone.
-    func bodyWasWhole() async -> Bool {
-        let answer = channel.eventLoop.makePromise(of: Bool.self)
+    /// The fields that follow the request's body; `nil` if that has not come to its end, and also
+    /// when the connection is gone.
+    func trailers() async -> HTTPFields? {
+        let answer = channel.eventLoop.makePromise(of: HTTPFields?.self)
         channel.triggerUserOutboundEvent(AskForEnd(answer: answer)).whenFailure { answer.fail($0) }
-        return (try? await answer.futureResult.get()) ?? false
+        return try? await answer.futureResult.get()
     }
 
     /// Asks a client that waits for permission to send the body.

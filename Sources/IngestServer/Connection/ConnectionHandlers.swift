@@ -184,7 +184,8 @@ final class InterimHandler: ChannelDuplexHandler, RemovableChannelHandler {
 /// Asks whether the body of the request under way has come to its end. Whoever reads a body sees a
 /// connection that broke end just as well.
 struct AskForEnd: Sendable {
-    let answer: EventLoopPromise<Bool>
+    /// Its trailers, or `nil` if it has not.
+    let answer: EventLoopPromise<HTTPFields?>
 }
 
 /// The request handler will not read the rest of the body, although its response is incomplete.
@@ -202,6 +203,7 @@ final class UnreadBodyHandler: ChannelDuplexHandler, RemovableChannelHandler {
     private static let patience = TimeAmount.seconds(30)
 
     private var isRequestOpen = false
+    private var trailers = HTTPFields()
     private var unreadByteCount: Int?
     private var deadline: Scheduled<Void>?
 
@@ -215,8 +217,9 @@ final class UnreadBodyHandler: ChannelDuplexHandler, RemovableChannelHandler {
                 if count + bytes.readableBytes > Self.byteCountLimit { context.close(promise: nil) }
                 return  // nobody reads it any more
             }
-        case .end:
+        case .end(let fields):
             isRequestOpen = false
+            trailers = fields ?? [:]
             forget()
         }
         context.fireChannelRead(data)
@@ -234,7 +237,7 @@ final class UnreadBodyHandler: ChannelDuplexHandler, RemovableChannelHandler {
     ) {
         switch event {
         case let question as AskForEnd:
-            question.answer.succeed(!isRequestOpen)
+            question.answer.succeed(isRequestOpen ? nil : trailers)
         case is DiscardBody:
             startDiscarding(context)
             if unreadByteCount != nil { context.read() }
@@ -385,10 +388,16 @@ final class MalformedRequestHandler: ChannelDuplexHandler, RemovableChannelHandl
             return context.fireErrorCaught(error)
         }
         let message =
-            error as? HTTPParserError == .headerOverflow
-            ? "the request's URL or headers are too long; the limits are 64 KiB for the URL and for "
-                + "each header, 128 KiB in total, and 256 headers"
-            : "the request is not valid HTTP/1.1 (\(error)); check the client and the URL scheme"
+            switch error as? HTTPParserError {
+            case .headerOverflow?:
+                "the request's URL or headers are too long; the limits are 64 KiB for the URL and for "
+                    + "each header, 128 KiB in total, and 256 headers"
+            case .invalidURL?:
+                "the request is not valid HTTP/1.1 (\(error)); percent-encode the spaces and "
+                    + "non-ASCII characters in its path and query, as in Gr%C3%B6%C3%9Fe"
+            default:
+                "the request is not valid HTTP/1.1 (\(error)); check the client and the URL scheme"
+            }
         let problem = Problem(.badRequest, message)
         let body = ByteBuffer(bytes: problem.body(dialect: .cluster, instance: nil, requestID: nil))
         let head = HTTPResponse(

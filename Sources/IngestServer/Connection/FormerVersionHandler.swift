@@ -1,4 +1,5 @@
 import Glibc
+import HTTPTypes
 import NIOCore
 import NIOHTTP1
 import NIOSSL
@@ -12,6 +13,11 @@ final class FormerVersionHandler: ChannelDuplexHandler, RemovableChannelHandler 
     typealias InboundOut = HTTPServerRequestPart
     typealias OutboundIn = HTTPServerResponsePart
     typealias OutboundOut = HTTPServerResponsePart
+
+    private static let mark = "1.0 ingestd"
+
+    /// Whether the request with these headers came as HTTP/1.0.
+    static func hasMarked(_ headers: HTTPFields) -> Bool { headers[values: .via].last == mark }
 
     private var isFormer = false
     /// An answer has begun whose end is not written.
@@ -32,7 +38,7 @@ final class FormerVersionHandler: ChannelDuplexHandler, RemovableChannelHandler 
             head.headers.add(name: "Host", value: "localhost")
         }
         // nginx proxies with HTTP/1.0 by default and adds no header. Routes cannot see the version.
-        if isFormer { head.headers.add(name: "Via", value: "1.0 ingestd") }
+        if isFormer { head.headers.add(name: "Via", value: Self.mark) }
         context.fireChannelRead(wrapInboundOut(.head(head)))
     }
 

@@ -1,5 +1,17 @@
+import IngestAPI
 import NIOCore
 import NIOHTTPTypes
+
+/// A client has paused within a request's body for longer than the idle timeout.
+struct IdleTimeout: CodedError, Equatable {
+    let seconds: Int64
+
+    var errorCode: ErrorCode { .bodyCut }
+    var description: String {
+        "the client sent nothing for \(seconds) s, which is the daemon's api.idle-timeout; raise that "
+            + "setting for a producer that pauses"
+    }
+}
 
 /// Closes a connection whose client sends nothing for a while, although somebody waits for a request or for the rest of
 /// one.
@@ -11,6 +23,9 @@ final class SilentClientHandler: ChannelDuplexHandler, RemovableChannelHandler {
     typealias InboundOut = HTTPRequestPart
     typealias OutboundIn = HTTPResponsePart
     typealias OutboundOut = HTTPResponsePart
+
+    /// How long the handler of a request has to report an `IdleTimeout`.
+    static let responseTime = TimeAmount.seconds(10)
 
     private let patience: TimeAmount
     /// Since when something is wanted, and nothing has come.
@@ -67,8 +82,16 @@ final class SilentClientHandler: ChannelDuplexHandler, RemovableChannelHandler {
             guard let end, end <= now else {
                 return self.look(context, at: end ?? now + self.patience)
             }
-            // From the far end: who has something to finish first is asked.
+            self.expire(context)
+        }
+    }
+
+    /// Closes the channel, not the context, so that later handlers can finish their writes.
+    private func expire(_ context: ChannelHandlerContext) {
+        guard unansweredCount > 0 else { return context.channel.close(promise: nil) }
+        nextLook = context.eventLoop.assumeIsolated().scheduleTask(in: Self.responseTime) {
             context.channel.close(promise: nil)
         }
+        context.fireErrorCaught(IdleTimeout(seconds: patience.nanoseconds / 1_000_000_000))
     }
 }

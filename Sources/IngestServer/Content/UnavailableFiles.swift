@@ -14,6 +14,7 @@ enum UnavailableFiles {
 
     static func check(_ query: [QueryItem], accepting names: [String]) throws {
         guard let unknown = query.first(where: { !names.contains($0.name) }) else { return }
+        // Clients recognize this error by its wording, in `ErrorDocument.refuses`.
         throw Problem(
             .badParameter,
             "unknown parameter '\(unknown.name.prefix(40))'; use \(names.joined(separator: ", "))")

@@ -86,16 +86,25 @@ struct EditRoutes: Sendable {
             let path = try EditPath(to.destination(ofEntryNamed: source.name))
             let destination = try await destination(
                 defaultCIDOptions: given.profile == nil ? source.cidOptions : nil)
-            return try await editor.copy(source, to: path, in: destination, mode).document
+            let outcome = try await editor.copy(source, to: path, in: destination, mode)
+            return try await addingNameWarnings(to: outcome, in: destination, for: call)
         case .commit:
             var destination = try await destination()
             destination.options.request?.isNewVersion = given.isNewVersion
             guard destination.draft != nil else {
                 return try await editor.versionAmendment(destination, mode).document
             }
-            return try await editor.commit(
-                destination, skippingLost: given.skipsLost, mode, expecting: call.expectedNumber
-            ).document
+            let outcome = try await editor.commit(
+                destination, skippingLost: given.skipsLost, mode, expecting: call.expectedNumber)
+            return try await addingNameWarnings(to: outcome, in: destination, for: call)
+        }
+    }
+
+    private func addingNameWarnings(
+        to outcome: EditOutcome, in destination: EditDestination, for call: APICall
+    ) async throws -> EditDocument {
+        try await catalog.driver.read(.applied) { [token = call.token] in
+            $0.addingNameWarnings(to: outcome.document, owner: destination.owner, for: token)
         }
     }
 

@@ -23,6 +23,8 @@ extension Problem {
             case .cluster:
                 var document = ErrorDocument(
                     code, message, instance: instance, requestID: requestID)
+                document.code = status.code
+                document.status = status.code
                 document.expectedOffset = uploadOffsets?.expected
                 document.providedOffset = uploadOffsets?.provided
                 return try JSONBody.encode(document)

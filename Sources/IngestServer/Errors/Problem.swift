@@ -33,6 +33,12 @@ struct Problem: Error, Sendable {
     var uploadOffsets: (expected: Int, provided: Int)?
     /// The upload that it is about, where the client may not know that.
     var upload: UploadID?
+    /// The value of `Accept-Encoding`.
+    var acceptedEncodings: String?
+    /// The write may have taken effect despite the error.
+    var mayBeApplied = false
+    /// Takes the place of the code's status.
+    var replacedStatus: Int?
 
     init(
         _ code: ErrorCode, _ message: String, retryAfterSeconds: Int? = nil,
@@ -44,7 +50,12 @@ struct Problem: Error, Sendable {
         self.rangeByteCount = rangeByteCount
     }
 
-    var status: HTTPResponse.Status { .init(code: code.status) }
+    var status: HTTPResponse.Status { .init(code: replacedStatus ?? code.status) }
+
+    init(afterPossibleCommit error: any Error) {
+        self.init(error)
+        mayBeApplied = true
+    }
 
     /// The one place where errors become answers.
     init(_ error: any Error) {

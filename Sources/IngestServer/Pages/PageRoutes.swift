@@ -45,7 +45,15 @@ struct PageRoutes: Sendable {
         ) {
             respond(to: $0.request, with: try File(embeddedAt: "Description/openapi.yaml"))
         }
-        return pages + [description]
+        let start = Route(
+            .get, "/", scopes: [], freshness: .local, availability: .always, label: "/"
+        ) { call in
+            guard call.request.headers[.accept]?.contains("text/html") == true else {
+                throw RouteTable.unknownPath
+            }
+            return Response(status: .found, headers: [.location: "ui/", .vary: "Accept"])
+        }
+        return pages + [start, description]
     }
 
     /// - Parameter name: What follows `/ui/`.

@@ -37,6 +37,8 @@ struct PathPattern: Equatable, Sendable {
         left.segments == right.segments
     }
 
+    var hasSubpath: Bool { segments.last == .subpath }
+
     var firstLiteral: [UInt8]? {
         if case .literal(let bytes) = segments.first { bytes } else { nil }
     }

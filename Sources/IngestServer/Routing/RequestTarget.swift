@@ -1,4 +1,5 @@
 import IngestAPI
+import S3Protocol
 
 /// A request's path and query, taken apart. Path components are bytes: file names need not be text.
 package struct RequestTarget: Sendable {
@@ -65,6 +66,23 @@ package struct RequestTarget: Sendable {
     /// The same with another parameter.
     func adding(_ name: String, _ value: String) -> RequestTarget {
         RequestTarget(path: path, query: (query.isEmpty ? "" : query + "&") + "\(name)=\(value)")
+    }
+
+    /// Turns `/add/NAME?path=a%2Fb` into `/add/NAME/a/b`. Clients that are generated from the API
+    /// description escape every slash in a parameter, so they cannot write the latter.
+    ///
+    /// - Returns: `nil` without that parameter, or if the path ends in a slash.
+    static func expandingPathParameter(in target: String) throws(Malformation) -> String? {
+        let (name, start) = ("path=", target.prefix { $0 != "?" })
+        var items = target[start.endIndex...].dropFirst().split(separator: "&")
+        guard !start.hasSuffix("/"), let index = items.firstIndex(where: { $0.hasPrefix(name) })
+        else { return nil }
+        let value = items.remove(at: index).utf8.dropFirst(name.utf8.count)
+        guard let path = PercentCoding.decode(value, plusIsSpace: true) else {
+            throw .percentEncoding
+        }
+        let query = items.isEmpty ? "" : "?" + items.joined(separator: "&")
+        return "\(start)/\(URIText.encode(path, keepingSlashes: true))\(query)"
     }
 
     private static func decode(_ bytes: ArraySlice<UInt8>) throws(Malformation) -> [UInt8] {

@@ -9,6 +9,9 @@ struct RouteTable: Sendable {
         let subpath: [[UInt8]]
     }
 
+    static let unknownPath = Problem(
+        .pathUnknown, "unknown path; GET /openapi.yaml lists the routes")
+
     /// Routes grouped by pattern, the most specific pattern first.
     private var resources: [(pattern: PathPattern, routes: [Route])] = []
     /// Positions in `resources`, by the literal that a pattern begins with.
@@ -51,7 +54,7 @@ struct RouteTable: Sendable {
             else { throw Self.rejection(of: method, allowing: routes.map(\.method)) }
             return Match(route: route, argument: argument, subpath: subpath)
         }
-        throw Problem(.pathUnknown, "unknown path; GET /openapi.yaml lists the routes")
+        throw Self.unknownPath
     }
 
     private static func rejection(

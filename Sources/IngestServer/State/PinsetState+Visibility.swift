@@ -45,8 +45,4 @@ extension PinsetState {
     /// The CID under which a root is stored. Its other CID version counts only if this one is
     /// neither pinned nor restorable.
     func storedCID(_ cid: CID) -> CID { storedRoot(cid)?.root ?? root(cid)?.root ?? cid }
-
-    func ownerName(_ id: String?) -> String? {
-        id.flatMap { owner($0) }.flatMap { $0.name.isEmpty ? nil : $0.name }
-    }
 }

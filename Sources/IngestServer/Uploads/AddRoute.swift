@@ -10,6 +10,7 @@ import Multiformats
 import NIOCore
 import PeerRuntime
 import Pinset
+import ServiceLifecycle
 import ShardPlanner
 import Telemetry
 import UploadService
@@ -22,14 +23,30 @@ extension HTTPField.Name {
 
 /// `/add`, with or without a path, and `POST /api/v0/add`: one upload, from its first byte to its root.
 struct AddRoute: Sendable {
+    /// A request that has an upload slot, and whose body has not been read.
+    private struct Admitted {
+        let call: APICall
+        let form: SingleRequestUpload.Request
+        let declared: DeclaredContent
+        let id: UploadID
+        let slot: UploadSlot
+    }
+
     let maker: UploadMaker
     let slots: UploadSlots
     let metrics: DaemonMetrics
 
     func respond(to call: APICall, dialect: AnswerDialect) async throws -> Response {
         var parameters = try Self.parameters(of: call, dialect)
-        parameters.terms = try UploadTerms(call.request.headers)
+        let headers = call.request.headers
+        parameters.terms = try UploadTerms(headers)
+        try Safeguard.check(headers, of: parameters.target?.isFile == true ? .file : .tree)
+        let condition = try EntryCondition(
+            ifMatch: headers[.ifMatch], ifNoneMatch: headers[.ifNoneMatch])
+        parameters.target?.condition = condition
+        let declared = try DeclaredContent(headers: headers)
         var form = try form(of: call, parameters, followsKubo: dialect == .kubo)
+        form.isVerified = !declared.isEmpty
         var keyed: UploadID?
         // Kubo's route can commit several roots.
         if dialect == .cluster, let key = try IdempotencyKey(call.request)?.addKey(for: call) {
@@ -39,10 +56,10 @@ struct AddRoute: Sendable {
         }
         if call.hasAddPath { try await refuseVersion(named: parameters.pin.name, by: call) }
         let (id, slot) = try await admit(call, as: keyed)
+        let admitted = Admitted(call: call, form: form, declared: declared, id: id, slot: slot)
         var response =
             try await call.hasAddPath
-            ? respondWithSummary(to: call, form, id, slot)
-            : respondWithLines(to: call, form, id, slot, dialect)
+            ? respondWithSummary(to: admitted) : respondWithLines(to: admitted, dialect)
         response.headers[.uploadID] = id.description
         response.headers[.contentType] = "application/json"
         return response
@@ -51,9 +68,13 @@ struct AddRoute: Sendable {
     /// `POST /api/v0/dag/import`.
     func importDAG(_ call: APICall) async throws -> Response {
         let parameters = try DAGImportParameters(parsing: call.query(), now: .now)
+        try Safeguard.check(call.request.headers, of: .tree)
+        let declared = try DeclaredContent(headers: call.request.headers)
         let form = try form(of: call, parameters.add, followsKubo: true)
         let (id, slot) = try await admit(call)
-        let result = try await store(call, form, id, slot).result
+        let result = try await store(
+            Admitted(call: call, form: form, declared: declared, id: id, slot: slot)
+        ).result
         var lines = ([result.entry] + result.siblings).map {
             #"{"Root":{"Cid":{"/":"\#($0.cid)"},"PinErrorMsg":""}}"#
         }
@@ -92,73 +113,85 @@ struct AddRoute: Sendable {
         }
     }
 
-    private func respondWithSummary(
-        to call: APICall, _ form: SingleRequestUpload.Request, _ id: UploadID, _ slot: UploadSlot
-    ) async throws -> Response {
-        let (result, byteCount) = try await store(call, form, id, slot)
-        guard let edit = result.edit else { preconditionFailure("a path is a target") }
-        var summary = try await maker.peer.driver.read(.applied) {
-            try AddSummary(edit, owner: call.token?.owner, in: $0)
+    private func respondWithSummary(to admitted: Admitted) async throws -> Response {
+        let (call, parameters) = (admitted.call, admitted.form.parameters)
+        let (result, isGzip) = try await store(admitted)
+        guard let edit = result.edit, let target = parameters.target else {
+            preconditionFailure("a path is a target")
         }
-        summary.count(result, receivedByteCount: byteCount)
-        return try .json(summary)
+        var summary: AddSummary
+        do {
+            summary = try await maker.peer.driver.read(.applied) {
+                try AddSummary(edit, at: target.path, owner: call.token?.owner, in: $0)
+            }
+        } catch {
+            throw Problem(afterPossibleCommit: error)
+        }
+        summary.count(result, receivedByteCount: admitted.declared.byteCount)
+        if target.isFile, !isGzip, try Self.isCompressed(call.request.headers[.contentEncoding]) {
+            summary.warnIfNamedAsGzip(target.path)
+        }
+        var response = try Response.json(summary)
+        response.headers[.location] = summary.url
+        return response
     }
 
-    private func respondWithLines(
-        to call: APICall, _ form: SingleRequestUpload.Request, _ id: UploadID, _ slot: UploadSlot,
-        _ dialect: AnswerDialect
-    ) async throws -> Response {
-        let (request, parameters) = (call.request, form.parameters)
+    private func respondWithLines(to admitted: Admitted, _ dialect: AnswerDialect) async throws
+        -> Response
+    {
+        let call = admitted.call
+        let (request, parameters) = (call.request, admitted.form.parameters)
         let spool = ResponseSpool(scratch: maker.peer.storage.scratch)
         let lines = AnswerLines(
             dialect: dialect, streams: parameters.streamsOutput,
             reportsCIDv1: parameters.reportsCIDv1, cidBase: parameters.cidBase,
             requestID: request.headers[.requestID], spool: spool)
-        var form = form
+        var form = admitted.form
         form.report = lines.add
         if parameters.reportsProgress, parameters.streamsOutput {
             form.progress = ProgressReport(lines.addProgress)
         }
         let mayStartEarly = try AddResponse.mayStartEarly(
             request.headers, parameters, dialect, query: call.query())
-        let body = try body(of: request, slot) { spool.raiseLimit(forRequestBytes: $0) }
-        let opened = try await SingleRequestUpload(id, form, maker: maker)
+        let body = try body(of: admitted) { spool.raiseLimit(forRequestBytes: $0) }
+        let opened = try await SingleRequestUpload(admitted.id, form, maker: maker)
         call.context.acceptBody()
         return try await AddResponse(
-            upload: AddRequest(body: body, upload: opened, lines: lines, slot: slot),
+            upload: AddRequest(body: body, upload: opened, lines: lines, slot: admitted.slot),
             context: call.context, driver: maker.peer.driver,
             repeatsProgress: parameters.reportsProgress && dialect == .cluster
         ).make(mayStartEarly: mayStartEarly)
     }
 
     /// Receives the whole body and commits it, or leaves nothing.
-    private func store(
-        _ call: APICall, _ form: SingleRequestUpload.Request, _ id: UploadID, _ slot: UploadSlot
-    ) async throws -> (result: UploadResult, receivedByteCount: Int) {
-        defer { withExtendedLifetime(slot) {} }
-        var byteCount = 0
-        // The released routes ignore these headers.
-        let checksums = try call.hasAddPath ? BodyChecksum.declared(in: call.request.headers) : []
-        let body = try body(of: call.request, slot, checksums: checksums) { byteCount += $0 }
-        let upload = try await SingleRequestUpload(id, form, maker: maker)
-        call.context.acceptBody()
+    ///
+    /// - Returns: Also whether the decoded body begins like a gzip file.
+    private func store(_ admitted: Admitted) async throws -> (result: UploadResult, isGzip: Bool) {
+        defer { withExtendedLifetime(admitted.slot) {} }
+        let body = try body(of: admitted) { _ in }
+        let upload = try await SingleRequestUpload(admitted.id, admitted.form, maker: maker)
+        admitted.call.context.acceptBody()
+        var start: [UInt8] = []
+        var isCommitting = false
         do {
-            while let piece = try await body.next() { try await upload.take(piece) }
-            // A broken connection also ends the body, and only a form marks its own end.
-            if form.boundary == nil, await !call.context.bodyWasWhole() {
-                throw Problem(
-                    .badRequest,
-                    "the connection closed after \(byteCount) bytes, so nothing was stored; "
-                        + "send the request again")
+            while let piece = try await body.next() {
+                start += piece.readableBytesView.prefix(2 - start.count)
+                try await upload.take(piece)
             }
-            for checksum in checksums { try checksum.verify() }
-            let result = try await upload.finish()
-            return (result, byteCount)
+            isCommitting = true
+            return (try await upload.finish(), start == [0x1F, 0x8B])
         } catch {
             let error = upload.abortError ?? error
             await upload.abort(reason: Problem(error).message)
-            throw error
+            guard isCommitting, await !isAborted(admitted.id) else { throw error }
+            throw Problem(afterPossibleCommit: error)
         }
+    }
+
+    private func isAborted(_ id: UploadID) async -> Bool {
+        // If the state cannot be read, the outcome is unknown.
+        guard case .aborted = try? await maker.record(of: id)?.phase else { return false }
+        return true
     }
 
     /// The last line of an add that has been committed, without the sizes.
@@ -173,9 +206,15 @@ struct AddRoute: Sendable {
                 throw Problem(
                     .forbidden, "this Idempotency-Key belongs to an add that the token may not see")
             }
-            try state.checkEarlierResult(of: id)
-            if call.hasAddPath, let edit = state.editDocument(of: id) {
-                var summary = try AddSummary(edit, owner: token?.owner, in: state)
+            do {
+                try state.checkEarlierResult(of: id)
+            } catch {
+                throw Problem(afterPossibleCommit: error)
+            }
+            if call.hasAddPath, let edit = state.editDocument(of: id),
+                let path = parameters.target?.path
+            {
+                var summary = try AddSummary(edit, at: path, owner: token?.owner, in: state)
                 let notice =
                     "this is the result of an earlier request with the same Idempotency-Key; "
                     + "the body was ignored, so use a new key for new content"
@@ -200,7 +239,15 @@ struct AddRoute: Sendable {
         try await maker.checkRoom()
         let id = given ?? .random()
         let owner = try await maker.owners.shareHolder(call.token?.owner, author: call.token?.id)
-        return (id, try slots.take(for: id, owner: owner))
+        guard PipedFile.isSent(by: call.request.head) else {
+            return (id, try slots.take(for: id, owner: owner))
+        }
+        let slot = try await slots.take(for: id, owner: owner) {
+            call.context.channel.isActive && !Task.isShuttingDownGracefully
+        }
+        // The cluster may have become read-only during the wait.
+        try await maker.checkRoom()
+        return (id, slot)
     }
 
     private func form(
@@ -216,6 +263,7 @@ struct AddRoute: Sendable {
         // Kubo's JavaScript client sends unnamed content from browsers too.
         form.isFromBrowser = !followsKubo && request.headers[.origin] != nil
         form.author = call.token?.id
+        form.makePartVerifier = { try DeclaredContent($0) }
         if try !Self.isCompressed(request.headers[.contentEncoding]) {
             form.expectedByteCount = request.headers[.contentLength].flatMap { Int($0) }
         }
@@ -229,11 +277,6 @@ struct AddRoute: Sendable {
         let headers = call.request.headers
         let type = headers[.contentType]?.lowercased() ?? ""
         if call.request.method == .put {
-            guard headers[.contentRange] == nil else {
-                throw Problem(
-                    .badRequest,
-                    "a PUT stores a whole file, so omit Content-Range; /uploads can resume")
-            }
             guard type.hasPrefix("multipart/form-data") else { return nil }
             throw Problem(
                 .mediaTypeUnsupported, "the body of a PUT is the file itself; send a form with POST"
@@ -251,19 +294,31 @@ struct AddRoute: Sendable {
         return try MultipartBoundary(contentType: headers[.contentType])
     }
 
-    private func body(
-        of request: Request, _ slot: UploadSlot, checksums: [BodyChecksum] = [],
-        received: @escaping (Int) -> Void
-    ) throws -> UploadBody {
-        let isCompressed = try Self.isCompressed(request.headers[.contentEncoding])
-        let pieces = request.body.map { piece in
-            for checksum in checksums { checksum.append(piece) }
+    /// The body fails at its end if it differs from what its sender has declared.
+    private func body(of admitted: Admitted, received: @escaping (Int) -> Void) throws -> UploadBody
+    {
+        let (call, declared) = (admitted.call, admitted.declared)
+        let isCompressed = try Self.isCompressed(call.request.headers[.contentEncoding])
+        let pieces = call.request.body.map { piece in
+            piece.withUnsafeReadableBytes(declared.append)
             return piece
         }
-        return UploadBody(pieces, isCompressed: isCompressed) { [metrics] count in
+        // A broken connection also ends the body, and only a form marks its own end.
+        let needsEnd = call.hasAddPath && admitted.form.boundary == nil
+        return UploadBody(pieces, isCompressed: isCompressed) {
+            [metrics, slot = admitted.slot] count in
             metrics.received(count)
             slot.receive(count)
             received(count)
+        } ended: {
+            let trailers = await call.context.trailers()
+            guard trailers != nil || !needsEnd else {
+                throw Problem(
+                    .badRequest,
+                    "the connection closed after \(declared.byteCount) bytes, so nothing was stored; "
+                        + "send the request again")
+            }
+            try declared.verify(trailers: trailers ?? [:])
         }
     }
 
@@ -272,10 +327,12 @@ struct AddRoute: Sendable {
         case nil, "identity": return false
         case "gzip", "x-gzip": return true
         default:
-            throw Problem(
+            var problem = Problem(
                 .encodingUnsupported,
                 "Content-Encoding '\(encoding ?? "")' is not supported; use gzip or send the body uncompressed"
             )
+            problem.acceptedEncodings = "gzip"
+            throw problem
         }
     }
 }

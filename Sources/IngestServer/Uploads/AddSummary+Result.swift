@@ -6,8 +6,9 @@ import UploadService
 
 extension AddSummary {
     /// Describes an edit with the protection that its version or draft has now.
-    init(_ edit: EditDocument, owner: String?, in state: PinsetState) throws {
+    init(_ edit: EditDocument, at path: DatasetPath, owner: String?, in state: PinsetState) throws {
         self.init(edit)
+        url = ReadLocation.url(of: path, in: edit.dataset, draft: edit.draft)
         var assessor = RootAssessor(offline: state.downPeers)
         var tolerance: FailureTolerance?
         if let root = try edit.root.flatMap({ try state.root(CID($0)) }) {
@@ -18,6 +19,16 @@ extension AddSummary {
             tolerance = assessor.toleratedFailures(of: draft, in: state)
         }
         toleratedFailures = tolerance.map { ToleratedFailures($0) }
+    }
+
+    /// For a file whose `Content-Encoding` has been removed, and that is no gzip file afterwards.
+    mutating func warnIfNamedAsGzip(_ path: DatasetPath) {
+        let name = String(decoding: path.components.last ?? [], as: UTF8.self).lowercased()
+        guard name.hasSuffix(".gz") || name.hasSuffix(".tgz") else { return }
+        let notice =
+            "the file is named like a gzip file, but was stored expanded; omit Content-Encoding to "
+            + "store the compressed bytes"
+        warning = warning.map { "\($0). \(notice)" } ?? notice
     }
 
     mutating func count(_ result: UploadResult, receivedByteCount: Int) {

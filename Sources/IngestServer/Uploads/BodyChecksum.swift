@@ -1,68 +1,131 @@
 import CLibcrypto
 import Foundation
-import HTTPTypes
-import NIOCore
+import IngestAPI
+import Multiformats
 
-/// A checksum that a request declares for its body, as it is sent: in `Content-MD5`, or in
-/// `Content-Digest` or `Repr-Digest` (RFC 9530).
-///
-/// `@unchecked Sendable`: only the task that reads the body uses it.
-final class BodyChecksum: @unchecked Sendable {
-    private static let libcryptoNames = ["md5": "MD5", "sha-256": "SHA256", "sha-512": "SHA512"]
+/// One digest that a field declares: `Content-Digest` and `Repr-Digest` (RFC 9530), `Digest`
+/// (RFC 3230), `Content-MD5` or `X-Checksum-ALGORITHM`.
+struct BodyChecksum {
+    enum Algorithm: String {
+        case md5 = "MD5"
+        case sha1 = "SHA1"
+        case sha256 = "SHA256"
+        case sha512 = "SHA512"
 
-    private let header: String
-    private let expected: Data
-    private let context = EVP_MD_CTX_new()
+        /// Accepts the spellings of all fields.
+        init?(named name: some StringProtocol) {
+            let plain = name.uppercased().filter { $0.isLetter || $0.isNumber }
+            self.init(rawValue: plain == "SHA" ? "SHA1" : plain)
+        }
 
-    /// One checksum for each of the headers that is present.
+        fileprivate var byteCount: Int { Int(EVP_MD_get_size(EVP_get_digestbyname(rawValue))) }
+    }
+
+    let field: String
+    let algorithm: Algorithm
+    private let expected: [UInt8]
+
+    /// Every digest of a field whose algorithm is known.
     ///
-    /// - Throws: If a header cannot be verified, because its sender relies on that.
-    static func declared(in headers: HTTPFields) throws -> [BodyChecksum] {
-        try ["Content-MD5", "Content-Digest", "Repr-Digest"].compactMap { header in
-            guard let value = HTTPField.Name(header).flatMap({ headers[$0] }) else { return nil }
-            let isMD5 = header == "Content-MD5"
-            for member in (isMD5 ? "md5=:\(value):" : value).split(separator: ",") {
-                let words = member.trimmingCharacters(in: .whitespaces).components(
-                    separatedBy: "=:")
-                guard let name = libcryptoNames[words[0]] else { continue }
-                let encoded = member.split(separator: ":").dropFirst().first ?? ""
-                guard let checksum = BodyChecksum(header, name, base64: String(encoded)) else {
-                    break
-                }
-                return checksum
+    /// - Throws: If there is none, or one is malformed, because the sender relies on it.
+    static func all(in field: DeclaredField) throws(SafeguardError) -> [BodyChecksum] {
+        let checksums = members(of: field).compactMap { name, text -> BodyChecksum?? in
+            Algorithm(named: name).map { BodyChecksum(field.name, $0, encoded: text) }
+        }
+        guard DeclaredField.isChecksum(field.name), !checksums.isEmpty,
+            checksums.allSatisfy({ $0 != nil })
+        else {
+            throw SafeguardError(
+                description: "\(field.name.prefix(80)) cannot be verified, so nothing was stored; "
+                    + "send Content-Digest: sha-256=:BASE64:, or Content-MD5 in base64")
+        }
+        return checksums.compactMap(\.self)
+    }
+
+    /// The algorithm of a trailer, which must be chosen before its value is known.
+    static func algorithm(ofTrailer name: String) -> Algorithm? {
+        guard let implied = impliedAlgorithm(of: name) else { return .sha256 }
+        return Algorithm(named: implied).flatMap { [.md5, .sha256].contains($0) ? $0 : nil }
+    }
+
+    func compare(with digest: [UInt8]) throws(SafeguardError) {
+        guard digest != expected else { return }
+        throw SafeguardError(
+            description: "the content does not match its \(field), so nothing was stored; the "
+                + "received bytes have the digest \(Data(digest).base64EncodedString()); check the "
+                + "source, and send it again")
+    }
+
+    /// - Parameter text: Hexadecimal, or base64 with optional padding.
+    private init?(_ field: String, _ algorithm: Algorithm, encoded text: String) {
+        let padding = String(repeating: "=", count: (4 - text.count % 4) % 4)
+        let decoded =
+            text.count == 2 * algorithm.byteCount
+            ? Hexadecimal.bytes(text.lowercased())
+            : Data(base64Encoded: text + padding).map { Array($0) }
+        guard let decoded, decoded.count == algorithm.byteCount else { return nil }
+        self.field = field
+        self.algorithm = algorithm
+        expected = decoded
+    }
+
+    private static func members(of field: DeclaredField) -> [(algorithm: String, digest: String)] {
+        if let name = impliedAlgorithm(of: field.name) { return [(name, field.value)] }
+        return field.value.split(separator: ",").map { member in
+            let name = member.prefix { $0 != "=" }
+            let digest = member[name.endIndex...].dropFirst().prefix { $0 != ";" }
+            return (String(name), digest.filter { !": \t".contains($0) })
+        }
+    }
+
+    /// `nil` if the field's value names the algorithms.
+    private static func impliedAlgorithm(of name: String) -> String? {
+        let (name, prefix) = (name.lowercased(), "x-checksum")
+        if name == "content-md5" { return "md5" }
+        return name.hasPrefix(prefix) ? String(name.dropFirst(prefix.count)) : nil
+    }
+}
+
+/// Hashes content with several algorithms, each of them once.
+final class ContentDigests {
+    private var contexts: [BodyChecksum.Algorithm: OpaquePointer] = [:]
+
+    init(_ algorithms: [BodyChecksum.Algorithm]) {
+        for algorithm in Set(algorithms) {
+            let context = EVP_MD_CTX_new()
+            let status = EVP_DigestInit_ex(context, EVP_get_digestbyname(algorithm.rawValue), nil)
+            // Without its context, an algorithm that libcrypto has disabled matches no checksum.
+            if status == 1 { contexts[algorithm] = context } else { EVP_MD_CTX_free(context) }
+        }
+    }
+
+    deinit {
+        for context in contexts.values { EVP_MD_CTX_free(context) }
+    }
+
+    func append(_ bytes: UnsafeRawBufferPointer) {
+        for context in contexts.values {
+            let status = EVP_DigestUpdate(context, bytes.baseAddress, bytes.count)
+            precondition(status == 1, "libcrypto could not hash")
+        }
+    }
+
+    /// Call it once, after the whole content.
+    func verify(_ checksums: [BodyChecksum]) throws(SafeguardError) {
+        var digests: [BodyChecksum.Algorithm: [UInt8]] = [:]
+        for (algorithm, context) in contexts {
+            var digest = [UInt8](repeating: 0, count: algorithm.byteCount)
+            let status = EVP_DigestFinal_ex(context, &digest, nil)
+            precondition(status == 1, "libcrypto could not hash")
+            digests[algorithm] = digest
+        }
+        for checksum in checksums {
+            guard let digest = digests[checksum.algorithm] else {
+                throw SafeguardError(
+                    description: "\(checksum.field) cannot be verified with "
+                        + "\(checksum.algorithm.rawValue) here, so nothing was stored; use SHA-256")
             }
-            let form = isMD5 ? "an MD5 digest in base64" : "sha-256=:BASE64: or sha-512=:BASE64:"
-            throw Problem(.badRequest, "the header \(header) cannot be verified; send \(form)")
-        }
-    }
-
-    private init?(_ header: String, _ libcryptoName: String, base64: String) {
-        self.header = header
-        expected = Data(base64Encoded: base64) ?? Data()
-        guard let function = EVP_get_digestbyname(libcryptoName),
-            EVP_MD_get_size(function) == expected.count,
-            EVP_DigestInit_ex(context, function, nil) == 1
-        else { return nil }
-    }
-
-    deinit { EVP_MD_CTX_free(context) }
-
-    func append(_ piece: ByteBuffer) {
-        let status = piece.withUnsafeReadableBytes {
-            EVP_DigestUpdate(context, $0.baseAddress, $0.count)
-        }
-        precondition(status == 1, "libcrypto could not hash")
-    }
-
-    /// Call it once, after the whole body.
-    func verify() throws {
-        var digest = [UInt8](repeating: 0, count: expected.count)
-        guard EVP_DigestFinal_ex(context, &digest, nil) == 1, Data(digest) == expected else {
-            throw Problem(
-                .badRequest,
-                "the body does not match its \(header), so nothing was stored; the received bytes "
-                    + "have the digest \(Data(digest).base64EncodedString()); check the source, and "
-                    + "send it again")
+            try checksum.compare(with: digest)
         }
     }
 }

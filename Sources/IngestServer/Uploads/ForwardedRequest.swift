@@ -123,9 +123,10 @@ struct ForwardedRequest {
                 await pieces.send(piece)
             }
             if byteCount == nil { try await checkIsNotLate() }
-            guard !Task.isCancelled, await context.bodyWasWhole() else {
+            guard !Task.isCancelled, let trailers = await context.trailers() else {
                 throw ChannelError.inputClosed
             }
+            try Safeguard.check(trailers: trailers)
             pieces.finish()
         } catch {
             pieces.fail(error)

@@ -16,14 +16,17 @@ enum ReverseProxy {
 
     /// Rewrites the `Location` of an upload so that it also works under a path prefix.
     ///
-    /// If the proxy does not announce a prefix, tus and IETF clients get a relative reference.
+    /// If the proxy does not announce a prefix, tus and IETF clients get a relative reference,
+    /// and so does a request to `/add/NAME/PATH`.
     /// Other clients keep `/uploads/ID`, because scripts append it to their base URL.
     static func location(_ location: String, for request: HTTPRequest) -> String {
         let headers = request.headerFields
-        guard location.hasPrefix(APIPath.uploads + "/") else { return location }
+        let isOfFile = request.path?.hasPrefix(APIPath.add + "/") == true
+        guard isOfFile || location.hasPrefix(APIPath.uploads + "/") else { return location }
         if let prefix = prefix(in: headers) { return prefix + location }
         guard isDetected(in: headers),
-            headers.contains(.tusResumable) || headers.contains(.uploadDraftInteropVersion)
+            isOfFile || headers.contains(.tusResumable)
+                || headers.contains(.uploadDraftInteropVersion)
         else { return location }
         let depth = (request.path ?? "").prefix { $0 != "?" }.dropFirst().count { $0 == "/" }
         return String(repeating: "../", count: depth) + location.dropFirst()

@@ -30,8 +30,6 @@ extension HTTPField.Name {
     static let uploadMetadata = HTTPField.Name("Upload-Metadata")!
     static let uploadDeferLength = HTTPField.Name("Upload-Defer-Length")!
     static let uploadExpires = HTTPField.Name("Upload-Expires")!
-    static let uploadConcat = HTTPField.Name("Upload-Concat")!
-    static let uploadChecksum = HTTPField.Name("Upload-Checksum")!
     static let acceptPatch = HTTPField.Name("Accept-Patch")!
     static let methodOverride = HTTPField.Name("X-HTTP-Method-Override")!
     static let idempotencyKey = HTTPField.Name("Idempotency-Key")!
@@ -56,14 +54,6 @@ enum UploadDialect {
             throw Problem(
                 .protocolVersion,
                 "tus version \(version.prefix(20)) is not supported; use \(Self.tusVersion)")
-        }
-        // Ignoring these would pin a piece of a file, or acknowledge unverified bytes.
-        for name: HTTPField.Name in [.uploadConcat, .uploadChecksum]
-        where request.headers[name] != nil {
-            throw Problem(
-                .badRequest,
-                "\(name.rawName) is not supported; disable parallel uploads and checksums in the tus client"
-            )
         }
     }
 

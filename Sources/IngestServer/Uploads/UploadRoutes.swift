@@ -39,6 +39,12 @@ struct UploadRoutes: Sendable {
         }
         return toPath + [
             Route(
+                .get, "/add/{name}/{path*}", scopes: [.read], freshness: .local,
+                traits: .filtersByToken
+            ) {
+                try ReadLocation.redirect($0)
+            },
+            Route(
                 .post, "/add", scopes: [.ingest], freshness: .local,
                 traits: [.audited, .beginsUpload, .filtersByToken]
             ) {
@@ -170,9 +176,7 @@ struct UploadRoutes: Sendable {
         let receivers = try await driver.read { UploadActivities.receivers(of: record, in: $0) }
         monitor.localUploadActivities.describe(receivers, in: &status)
         status.dataset = try await driver.read { $0.addedVersion(of: record.id) }
-        if case .committed(let root, _) = record.phase {
-            status.warning = try await driver.read { $0.spreadWarning(ofRoot: root) }
-        }
+        status.warning = try await driver.read { $0.warning(ofUpload: record.id, for: token) }
         return status
     }
 

@@ -44,6 +44,7 @@ struct UploadsRoute: Sendable {
     func open(_ call: APICall) async throws -> Response {
         let (request, context) = (call.request, call.context)
         let dialect = try UploadDialect(request)
+        try Safeguard.check(request.headers, of: .opening)
         try dialect.checkOpening(request)
         var opening = try opening(request, call.target, dialect)
         opening.author = call.token?.id
@@ -179,6 +180,7 @@ struct UploadsRoute: Sendable {
     /// `PATCH /uploads/{id}`.
     func append(_ call: APICall) async throws -> Response {
         let (request, context) = (call.request, call.context)
+        try Safeguard.check(request.headers, of: .append)
         return try await here(call) { id, dialect in
             guard Self.type(of: request) == dialect.patchType || !dialect.requiresPatchType(request)
             else {
@@ -417,7 +419,9 @@ struct UploadsRoute: Sendable {
                 },
                 wasWhole: {
                     activity.note(.bodyEnded, of: id)
-                    return await context.bodyWasWhole()
+                    guard let trailers = await context.trailers() else { return false }
+                    try Safeguard.check(trailers: trailers)
+                    return true
                 },
                 acknowledged: { offset in
                     guard tellsOffsets else { return }
@@ -541,10 +545,12 @@ struct UploadsRoute: Sendable {
     private static func refuseCoding(_ request: Request) throws {
         guard let coding = request.headers[.contentEncoding], coding.lowercased() != "identity"
         else { return }
-        throw Problem(
+        var problem = Problem(
             .encodingUnsupported,
             "resumable uploads do not support Content-Encoding '\(coding)'; send the body unencoded"
         )
+        problem.acceptedEncodings = "identity"
+        throw problem
     }
 }
 

@@ -35,6 +35,10 @@ struct OwnerTable: Sendable {
 }
 
 extension PinsetState {
+    package func ownerName(_ id: String?) -> String? {
+        id.flatMap { owner($0) }.flatMap { $0.name.isEmpty ? nil : $0.name }
+    }
+
     package func owner(_ id: String) -> OwnerRecord? { owners.records[id] }
 
     package func owner(named name: String) -> OwnerRecord? {

@@ -91,6 +91,7 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
             "dataset '\(dataset)' has uncommitted changes in draft '\(draft)'; commit them, or "
                 + "remove them with `ingest-cli draft discard`"
         case .datasetGone(let name):
+            // Clients recognize this refusal by its wording, in `FailureKind`.
             "dataset '\(name)' was removed or transferred during the write, which has changed "
                 + "nothing; check `ingest-cli dataset ls` and repeat the command"
         case .editInProgress: "a long edit of the dataset is in progress; repeat the command"

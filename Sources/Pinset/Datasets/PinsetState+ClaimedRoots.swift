@@ -56,7 +56,7 @@ extension PinsetState {
         if let stored = storedRoot(commit.root) {
             record = stored
             if roots[commit.root] == nil { record.pinnedAt = logTime }
-            add(added, to: &record, for: claim, isAdmin: commit.intent?.isAdmin == true)
+            add(added, to: &record, for: claim, by: commit)
         }
         // The terms that the stack will usually have, so that its layers are regrouped only once.
         var stack = added.stack(of: added.layout, isPinned: true)
@@ -106,8 +106,9 @@ extension PinsetState {
     /// An owner pays for the layout that it uses, so owners share one only if that costs neither of
     /// them more than its own would.
     private func add(
-        _ upload: RootRecord, to root: inout RootRecord, for claim: Claim, isAdmin: Bool
+        _ upload: RootRecord, to root: inout RootRecord, for claim: Claim, by commit: UploadCommit
     ) {
+        let isAdmin = commit.intent?.isAdmin == true
         let all = representativeClaims(on: root.root)
         let isOnlyOwner = all.allSatisfy { $0.owner == claim.owner }
         var added = upload
@@ -138,7 +139,9 @@ extension PinsetState {
             // A stack adds nothing to a layout with the same shards, or to its dataset's intact one.
             let isOwn =
                 isOnlyOwner && all.allSatisfy { $0.version?.dataset == added.lineage }
-            let isIntact = isOwn && unusableShards(ofLayout: root.upload).isEmpty
+            let isIntact =
+                isOwn && commit.composition?.keepsNewBlocks != true
+                && unusableShards(ofLayout: root.upload).isEmpty
             twins =
                 isIntact ? [root.layout] : root.layouts.filter { $0.clusterDAG == added.clusterDAG }
         }

@@ -25,6 +25,7 @@ extension Composition: WireValue {
     var wire: CBOR {
         var fields = FieldWriter()
         fields.put("shares", sharesLayers)
+        fields.put("keepsNew", flag: keepsNewBlocks)
         fields.put("absorbed", nonEmpty: absorbed)
         return fields.wire
     }
@@ -32,6 +33,7 @@ extension Composition: WireValue {
     init(wire: CBOR) throws(WireError) {
         var fields = try FieldReader(wire, "composition")
         sharesLayers = try fields.take("shares")
+        keepsNewBlocks = try fields.takeOptional("keepsNew") ?? false
         absorbed = try fields.takeOptional("absorbed") ?? []
         try fields.finish()
     }

@@ -21,6 +21,9 @@ package struct Composition: Equatable, Sendable {
     /// before its own. Otherwise it is flat.
     package var sharesLayers: Bool
     package var absorbed: [SealedUpload]
+    /// The stack has blocks that a client has sent again, so it replaces a layout of the same root
+    /// that only seems intact. Needs cluster version 9.
+    package var keepsNewBlocks = false
 
     package init(sharesLayers: Bool, absorbed: [SealedUpload] = []) {
         self.sharesLayers = sharesLayers

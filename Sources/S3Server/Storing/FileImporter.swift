@@ -1,4 +1,3 @@
-import AsyncSupport
 import Chunker
 import DatasetEditing
 import EditService
@@ -214,11 +213,7 @@ struct FileImporter: Sendable {
     func takeSlot() async throws -> UploadSlot {
         let owner = try await store.maker.owners.shareHolder(token?.owner, author: token?.id)
         let deadline = ContinuousClock.now + Self.slotTimeout
-        return try await Backoff(first: .milliseconds(5), limit: .milliseconds(100)).retry {
-            try store.services.slots.take(owner: owner)
-        } while: { _ in
-            .now < deadline
-        }
+        return try await store.services.slots.take(owner: owner) { .now < deadline }
     }
 
     func runPipeline<Summary>(

@@ -50,6 +50,17 @@ package final class UploadSlots: Sendable {
         return UploadSlot(slots: self, upload: upload, owner: owner)
     }
 
+    /// Waits for a slot for as long as `mayWait` allows it.
+    package func take(
+        for upload: UploadID? = nil, owner: String?, waitingWhile mayWait: () -> Bool
+    ) async throws -> UploadSlot {
+        try await Backoff(first: .milliseconds(5), limit: .milliseconds(100)).retry {
+            try take(for: upload, owner: owner)
+        } while: { _ in
+            mayWait()
+        }
+    }
+
     fileprivate func receive(_ byteCount: Int, of upload: UploadID) {
         taken.withLock { $0.received[upload, default: 0] += byteCount }
         activity.note(.received(byteCount: byteCount), of: upload)

@@ -14,7 +14,12 @@ package final class UploadBase {
     let selection: BaseSelection
     package let layout: UploadID
     let root: CID
-    private let excluded: Set<CID>
+    private var excluded: Set<CID>
+    /// The shards that have become unreadable during the upload, each with the `reusedByteCount` at
+    /// that time. The journal keeps them, so that a replay stops reusing them at the same block.
+    var lostShards: [String: Int] = [:]
+    /// The shard that was last found readable, and the state in which it was.
+    private var lastChecked: (shard: CID, at: LogIndex)?
     private let driver: any ReplicatedState
     private let reader: BlockReader
     private var layers: [UploadID]
@@ -61,7 +66,7 @@ package final class UploadBase {
     /// Makes an open layer whose upload has this base borrow the blocks that it would store.
     package func offerBlocks(to layer: LayerBuilder) async throws {
         try await follow(layer.id)
-        layer.locateInBase = { try await self.take($0) }
+        layer.locateInBase = { try await self.takeIfReadable($0) }
     }
 
     // MARK: Blocks
@@ -73,11 +78,46 @@ package final class UploadBase {
 
     /// Reuses the block with this multihash, if a reusable shard holds it.
     func take(_ cid: CID) async throws -> IndexedBlock? {
-        guard let block = try await locate([cid])[0] else { return nil }
+        try await locate([cid])[0].map(use)
+    }
+
+    /// Like `take`, for a block whose bytes have been received, and are better stored again than
+    /// taken from a shard that has become unreadable.
+    func takeIfReadable(_ cid: CID) async throws -> IndexedBlock? {
+        while let block = try await locate([cid])[0] {
+            let shard = block.location.shard
+            if try await isReadable(shard) { return use(block) }
+            excluded.insert(shard)
+            lostShards[shard.description] = reusedByteCount
+        }
+        return nil
+    }
+
+    /// Repeats the decision of `takeIfReadable` in an earlier session.
+    func takeAgain(_ cid: CID) async throws -> IndexedBlock? {
+        while let block = try await locate([cid])[0] {
+            let shard = block.location.shard
+            guard !lostShards.isEmpty, let since = lostShards[shard.description],
+                since <= reusedByteCount
+            else { return use(block) }
+            excluded.insert(shard)
+        }
+        return nil
+    }
+
+    private func use(_ block: IndexedBlock) -> IndexedBlock {
         used.insert(block.location.shard)
         reusedByteCount += block.location.byteCount
         checksum = checksum &* 31 &+ block.entry.key.word0
         return block
+    }
+
+    private func isReadable(_ shard: CID) async throws -> Bool {
+        let applied = driver.position.applied
+        if let lastChecked, lastChecked == (shard, applied) { return true }
+        let isReadable = try await driver.read(.applied) { $0.isReadable(shard: shard) }
+        if isReadable { lastChecked = (shard, applied) }
+        return isReadable
     }
 
     /// The verified bytes of a block, from the skeleton if possible.

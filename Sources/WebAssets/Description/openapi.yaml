@@ -9,6 +9,8 @@ info:
     If authentication is enabled, send a token as `Authorization: Bearer TOKEN` or as the Basic authentication
     password. An operation requires any one of its listed scopes; `admin` grants access to every operation.
     A token that is restricted to datasets sees only those, and gets 403 from operations on the whole cluster.
+    The parameter `path` of /add/{name}, /ipfs/{cid} and /entries/{cid} can also follow in the URL, as in
+    /add/NAME/PATH. An upload honours each condition, checksum and range that it declares, or is refused.
 security: []
 tags:
   - {name: add, description: Single-request uploads}
@@ -36,8 +38,8 @@ paths:
       security: [{token: [ingest]}]
       parameters: &import
         - {name: format, in: query, description: 'tar unpacks a plain, gzip, zstd, xz or bzip2 archive, which is the body or the only file of the form', schema: {enum: [unixfs, car, tar], default: unixfs}}
-        - {name: max-expansion, in: query, description: 'With format=tar: refuse an archive that unpacks to more than this many times its size plus 1 GiB; 0 for no limit', schema: {type: integer, minimum: 0, default: 200}}
-        - {name: profile, in: query, schema: {enum: [unixfs-v0-2015, unixfs-v1-2025]}}
+        - &addMaxExpansion {name: max-expansion, in: query, description: 'With format=tar: refuse an archive that unpacks to more than this many times its size plus 1 GiB; 0 for no limit. Default: 200', schema: {type: integer, minimum: 0}}
+        - &addProfile {name: profile, in: query, schema: {enum: [unixfs-v0-2015, unixfs-v1-2025]}}
         - {name: name, in: query, description: 'The dataset that gets a new version. Omitted redundancy, allocations, shard size and metadata are those of its policy', schema: {type: string, maxLength: 255}}
         - {name: target, in: query, description: 'Put the upload at this path of the dataset instead of replacing the dataset. Below a path that ends in a slash, each top-level part keeps its name. CID options default to those of the dataset', schema: {type: string}}
         - {name: dataset-id, in: query, description: 'With a target, the id of GET /edits/target. The upload edits that dataset even after a rename, and fails if it was removed', schema: {type: integer}}
@@ -49,33 +51,36 @@ paths:
         - &versionNumber {name: version-number, in: query, description: The number of a version that is copied from another cluster, schema: {type: integer, minimum: 1, maximum: 1099511627776}}
         - &versionCreated {name: version-created, in: query, description: The time of a version that is copied from another cluster, schema: {type: string, format: date-time}}
         - &cidOptions {name: cid-options, in: query, description: 'The import options to record with the version, as a query string. By default those of a request that sends files', schema: {type: string, maxLength: 512}}
-        - {name: replication, in: query, description: 'Replicas per shard; -1 stores a replica on every peer', schema: {type: integer, minimum: -1, maximum: 1000}}
-        - {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
-        - {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
+        - &addReplication {name: replication, in: query, description: 'Replicas per shard; -1 stores a replica on every peer', schema: {type: integer, minimum: -1, maximum: 1000}}
+        - &addReplicationMin {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
+        - &addReplicationMax {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - &erasure {name: erasure, in: query, description: 'Data and parity fragments per shard, instead of replicas. The plus need not be escaped', schema: {type: string, examples: ['4+2']}}
         - &erasureMin {name: erasure-min, in: query, description: 'Fragments that a commit requires, from k+1 to k+m (the default)', schema: {type: integer}}
-        - {name: base, in: query, description: 'CID, NAME, NAME@7 or NAME@TAG of a root whose blocks are reused. Requires the read scope or ownership. It may equal name before that dataset exists', schema: {type: string}}
-        - {name: base-owner, in: query, description: 'Owner of the base name', schema: {type: string}}
+        - &addBase {name: base, in: query, description: 'CID, NAME, NAME@7 or NAME@TAG of a root whose blocks are reused. Requires the read scope or ownership. It may equal name before that dataset exists', schema: {type: string}}
+        - &addBaseOwner {name: base-owner, in: query, description: 'Owner of the base name', schema: {type: string}}
         - {name: content-size, in: query, description: 'With format=car: bytes of file content, for listings', schema: {type: integer, minimum: 0}}
         - {name: file-count, in: query, description: 'With format=car: number of files, for listings', schema: {type: integer, minimum: 0}}
         - &compress {name: compress, in: query, description: 'Store shards compressed. It becomes the dataset''s policy, and existing versions are converted in the background. Default: the dataset''s, or the setting cluster.compress', schema: {type: boolean}}
-        - {name: shard-size, in: query, description: 'Upper limit on the total block size of a shard, in bytes or with a unit, e.g. 1GiB. Default: the dataset''s, or the setting cluster.shard-size', schema: {type: [integer, string], minimum: 1}}
-        - {name: user-allocations, in: query, description: 'Comma-separated peer IDs; replicas are stored only on these peers', schema: {type: string}}
-        - {name: expire-at, in: query, schema: {type: string, format: date-time}}
-        - {name: expire-in, in: query, description: 'Pin lifetime from the completion of the upload, e.g. 72h or 1h30m', schema: {type: string}}
-        - {name: cid-version, in: query, schema: {type: integer, minimum: 0, maximum: 1}}
-        - {name: raw-leaves, in: query, schema: {type: boolean}}
-        - {name: hash, in: query, schema: {type: string, examples: [sha2-256, blake3]}}
-        - {name: chunker, in: query, schema: {type: string, examples: [size-262144, rabin, buzhash]}}
-        - {name: layout, in: query, schema: {enum: [balanced, trickle]}}
+        - &addShardSize {name: shard-size, in: query, description: 'Upper limit on the total block size of a shard, in bytes or with a unit, e.g. 1GiB. Default: the dataset''s, or the setting cluster.shard-size', schema: {type: [integer, string], minimum: 1}}
+        - &addUserAllocations {name: user-allocations, in: query, description: 'Comma-separated peer IDs; replicas are stored only on these peers', schema: {type: string}}
+        - &addExpireAt {name: expire-at, in: query, schema: {type: string, format: date-time}}
+        - &addExpireIn {name: expire-in, in: query, description: 'Pin lifetime from the completion of the upload, e.g. 72h or 1h30m', schema: {type: string}}
+        - &addCidVersion {name: cid-version, in: query, schema: {type: integer, minimum: 0, maximum: 1}}
+        - &addRawLeaves {name: raw-leaves, in: query, schema: {type: boolean}}
+        - &addHash {name: hash, in: query, schema: {type: string, examples: [sha2-256, blake3]}}
+        - &addChunker {name: chunker, in: query, schema: {type: string, examples: [size-262144, rabin, buzhash]}}
+        - &addLayout {name: layout, in: query, schema: {enum: [balanced, trickle]}}
         - {name: wrap-with-directory, in: query, schema: {type: boolean}}
-        - {name: inline, in: query, schema: {type: boolean}}
-        - {name: mode, in: query, description: 'Permissions to store for every entry. As in Kubo: octal with a leading zero, otherwise decimal', schema: {type: string, examples: ['0644']}}
-        - {name: preserve-mode, in: query, schema: {type: boolean}}
-        - {name: preserve-mtime, in: query, schema: {type: boolean}}
+        - &addInline {name: inline, in: query, schema: {type: boolean}}
+        - &addMode {name: mode, in: query, description: 'Permissions to store for every entry. As in Kubo: octal with a leading zero, otherwise decimal', schema: {type: string, examples: ['0644']}}
+        - &addPreserveMode {name: preserve-mode, in: query, schema: {type: boolean}}
+        - &addPreserveMtime {name: preserve-mtime, in: query, schema: {type: boolean}}
         - {name: stream-channels, in: query, description: 'If false, return a single JSON array when the upload completes', schema: {type: boolean, default: true}}
         - {name: upgrade-cidv0-in-output, in: query, description: Report version 0 CIDs as version 1, schema: {type: boolean, default: false}}
         - {name: progress, in: query, schema: {type: boolean, default: false}}
+        - &contentDigest {name: Content-Digest, in: header, description: 'Store nothing unless the body, as it is sent, has this checksum. Repr-Digest, Digest and X-Checksum-ALGORITHM are verified too, also on the parts of a form, and in a trailer that the header Trailer announces (only SHA-256 and MD5)', schema: {type: string}}
+        - &contentMD5 {name: Content-MD5, in: header, description: The same with MD5 in base64, schema: {type: string}}
+        - &addKey {name: Idempotency-Key, in: header, description: 'Apply the request at most once. A repetition with the same owner, path and query gets the first result, and its body is ignored', schema: {type: string, minLength: 1, maxLength: 256}}
       requestBody: &form
         required: true
         content:
@@ -98,43 +103,120 @@ paths:
           content: *problem
   /add/{name}:
     parameters:
-      - {name: name, in: path, required: true, description: 'The dataset, with a slash in its name as %2F. The path in the dataset follows it', schema: {type: string}}
+      - {name: name, in: path, required: true, description: The dataset, schema: {type: string}}
     post:
       tags: [add]
       operationId: addForm
-      summary: Store the files of a form in the directory at /add/NAME/PATH.
+      summary: Store the files of a form in a directory of a dataset.
       description: >-
         Adds and replaces files, removes none, and creates the dataset if necessary. A new dataset gets the profile
         unixfs-v1-2025, and an existing one keeps its CID options. Blocks of the newest version are not stored again,
-        unless the body declares at most 1 MiB. The response starts when the upload has ended. Idempotency-Key and the
-        storage and CID parameters are those of POST /add.
+        unless the body declares at most 1 MiB. The response starts when the upload has ended.
       security: [{token: [ingest]}]
-      parameters: &toPath
-        - {name: format, in: query, description: 'tar unpacks a plain or compressed archive into the directory', schema: {enum: [unixfs, tar], default: unixfs}}
-        - {name: no-base, in: query, description: 'Store all blocks, even those that the newest version has', schema: {type: boolean, default: false}}
+      parameters:
+        - {name: path, in: query, description: 'The directory, with slashes between its components. Default: the root', schema: {type: string}}
+        - &pathFormat {name: format, in: query, description: 'tar unpacks a plain or compressed archive into the directory', schema: {enum: [unixfs, tar], default: unixfs}}
+        - &noBase {name: no-base, in: query, description: 'Store all blocks, even those that the newest version has', schema: {type: boolean, default: false}}
         - *draft
         - *temporary
         - *message
         - *ifVersion
+        - *batch
         - *erasure
+        - *erasureMin
         - *compress
+        - *addMaxExpansion
+        - *addProfile
+        - *addReplication
+        - *addReplicationMin
+        - *addReplicationMax
+        - *addBase
+        - *addBaseOwner
+        - *addShardSize
+        - *addUserAllocations
+        - *addExpireAt
+        - *addExpireIn
+        - *addCidVersion
+        - *addRawLeaves
+        - *addHash
+        - *addChunker
+        - *addLayout
+        - *addInline
+        - *addMode
+        - *addPreserveMode
+        - *addPreserveMtime
+        - *contentDigest
+        - *contentMD5
+        - *addKey
       requestBody: *form
       responses: &summarized
         "200":
           description: The upload is stored.
+          headers: {Location: {description: The field url., schema: {type: string}}}
           content: {application/json: {schema: {$ref: '#/components/schemas/AddSummary'}}}
         4XX: *failure
         5XX: *unable
     put:
       tags: [add]
       operationId: addFile
-      summary: Store the body as the file at /add/NAME/PATH.
-      description: The path ends in a file name, or in a slash with format=tar. Everything else is as with POST.
+      summary: Store the body as a file of a dataset.
+      description: >-
+        As POST, for one file or archive. A file without Content-Length may come from a pipe, which cannot be sent twice.
+        It waits for an upload slot, and gets no status that clients retry: 424 means that nothing was stored, and 599
+        that the outcome is unknown. Never retry such a request with the rest of the pipe.
       security: [{token: [ingest]}]
-      parameters: *toPath
+      parameters:
+        - {name: path, in: query, required: true, description: 'The file, with slashes between its components. With format=tar, a directory that ends in a slash, or empty for the root', schema: {type: string}}
+        - {name: If-None-Match, in: header, description: 'With *, fail with 412 if the file exists. Not for an archive', schema: {type: string}}
+        - {name: If-Match, in: header, description: 'Fail with 412 unless the file has this ETag, which is its CID in quotes. Not for an archive', schema: {type: string}}
+        - *pathFormat
+        - *noBase
+        - *draft
+        - *message
+        - *ifVersion
+        - *batch
+        - *erasure
+        - *erasureMin
+        - *compress
+        - *addMaxExpansion
+        - *addProfile
+        - *addReplication
+        - *addReplicationMin
+        - *addReplicationMax
+        - *addBase
+        - *addBaseOwner
+        - *addShardSize
+        - *addUserAllocations
+        - *addExpireAt
+        - *addExpireIn
+        - *addCidVersion
+        - *addRawLeaves
+        - *addHash
+        - *addChunker
+        - *addLayout
+        - *addInline
+        - *addMode
+        - *addPreserveMode
+        - *addPreserveMtime
+        - *contentDigest
+        - *contentMD5
+        - *addKey
       requestBody:
+        required: true
         content: {application/octet-stream: {schema: {type: string, format: binary}}}
       responses: *summarized
+    get:
+      tags: [add]
+      operationId: locateUpload
+      summary: Redirect to the URL that reads what an upload to this URL stores.
+      security: [{token: [read]}]
+      parameters:
+        - &subpath {name: path, in: query, description: 'A path below the root, with slashes between its components', schema: {type: string}}
+        - *draft
+      responses:
+        "307": {description: 'Location is under /ipfs, or under /drafts for a draft.'}
+        4XX: *failure
+        5XX: *unable
   /api/v0/add:
     post:
       tags: [add]
@@ -313,7 +395,8 @@ paths:
       summary: Create a resumable upload, optionally with initial data.
       description: >-
         Implements the IETF draft "Resumable Uploads for HTTP" and tus 1.0. Accepts the query parameters of /add, except that
-        `format` is raw, multipart, car, or tar for an uncompressed archive to unpack.
+        `format` is raw, multipart, car, or tar for an uncompressed archive to unpack. Checksums and conditions in headers
+        are refused; use Upload-Root and if-version.
       security: [{token: [ingest]}]
       parameters:
         - {name: format, in: query, schema: {enum: [raw, multipart, car, tar], default: raw}}
@@ -438,7 +521,7 @@ paths:
       - name: cid
         in: path
         required: true
-        description: A CID, a dataset name for its newest version, NAME@7 or NAME@TAG. Under /ipfs/ it may be followed by a path.
+        description: A CID, a dataset name for its newest version, NAME@7 or NAME@TAG.
         schema: {type: string, examples: [bafkreifzjut3te7nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e]}
       - &owner {name: owner, in: query, description: 'Owner of the pin name: a token ID, a token name or none', schema: {type: string}}
     get:
@@ -447,6 +530,7 @@ paths:
       summary: Retrieve content by CID (trustless gateway). Every block is verified before it is sent.
       security: [{token: [read]}]
       parameters:
+        - *subpath
         - {name: format, in: query, description: 'If omitted, return the file content or the directory listing', schema: {enum: [raw, car, tar, dag-cbor, dag-json]}}
         - {name: root, in: query, description: 'A pinned root that contains the CID; its index saves a search', schema: {type: string}}
         - {name: list-depth, in: query, description: 'Levels of directories in a JSON listing (an ingestd extension). Entries of a subdirectory have its path in parent, and follow only if its own line has listed', schema: {type: integer, minimum: 1, default: 1}}
@@ -469,7 +553,7 @@ paths:
           headers:
             ETag: {schema: {type: string}}
             X-Dataset-Version: {description: The version that a name was resolved to, schema: {type: integer}}
-          content: {'*/*': {}}
+          content: {application/octet-stream: {schema: {type: string, format: binary}}, '*/*': {}}
         "206": *bytes
         "301": {description: The URL of an HTML listing must end in a slash.}
         "304": {description: Not modified.}
@@ -1247,9 +1331,10 @@ paths:
     get:
       tags: [edits]
       operationId: draftEntries
-      summary: List a directory of the newest version with a draft applied. A path may follow.
+      summary: List a directory of the newest version with a draft applied.
       security: [{token: [read]}]
       parameters:
+        - *subpath
         - *editedName
         - *owner
         - *selectedDraft
@@ -1258,16 +1343,17 @@ paths:
       responses:
         "200":
           description: As for /entries/{cid}, ordered by name. Directories have an empty cid and the size 0.
-          content: {application/json: {schema: {type: object, required: [node, entries, truncated]}}}
+          content: {application/json: {schema: {$ref: '#/components/schemas/DirectoryPage'}}}
         4XX: *failure
         5XX: *unable
   /drafts/content:
     get:
       tags: [edits]
       operationId: draftContent
-      summary: Read a file of the newest version with a draft applied. The file's path follows.
+      summary: Read a file of the newest version with a draft applied.
       security: [{token: [read]}]
       parameters:
+        - *subpath
         - *editedName
         - *owner
         - *selectedDraft
@@ -1275,7 +1361,7 @@ paths:
       responses:
         "200": &draftBytes
           description: The content of the file. The ETag is its CID.
-          content: {application/octet-stream: {}}
+          content: {application/octet-stream: {schema: {type: string, format: binary}}}
         "206": *draftBytes
         4XX: *failure
         5XX: *unable
@@ -1375,15 +1461,16 @@ paths:
     get:
       tags: [content]
       operationId: entries
-      summary: Describe a node and list a page of its directory entries. A path may follow the CID.
+      summary: Describe a node and list a page of its directory entries.
       security: [{token: [read]}]
       parameters:
+        - *subpath
         - {name: offset, in: query, description: 'Entries to skip', schema: {type: integer, minimum: 0}}
         - {name: limit, in: query, description: 'Page size', schema: {type: integer, minimum: 1, maximum: 200}}
       responses:
         "200":
-          description: The node and its entries, each with name, segment (the percent-encoded name), cid, type, size, and error if it is unreadable.
-          content: {application/json: {schema: {type: object, required: [node, entries, truncated]}}}
+          description: The node and its entries.
+          content: {application/json: {schema: {$ref: '#/components/schemas/DirectoryPage'}}}
         4XX: *failure
         5XX: *unable
   /bases/{base}:
@@ -2111,6 +2198,14 @@ paths:
       parameters:
         - {name: writes, in: query, allowEmptyValue: true, description: 'With any value or none, it also fails while the peer cannot reach the log', schema: {type: string}}
       responses: {"200": *text, 4XX: *failure, 5XX: *unable}
+  /:
+    get:
+      tags: [service]
+      operationId: start
+      summary: Redirect a browser to the web UI. Without text/html in Accept, the response is 404.
+      responses:
+        "302": {description: Location is the web UI.}
+        4XX: *failure
   /ui/:
     get:
       tags: [service]
@@ -2366,12 +2461,30 @@ components:
         draft: {type: string}
         version: {type: integer, description: Absent for a write to a draft.}
         root: {type: string, description: The CID of that version.}
+        url: {type: string, description: 'Reads the file or lists the directory. It is a path below the address of the API.'}
         changed: {type: boolean, description: False if the dataset already had this content.}
         files: {type: integer, description: The files in the request.}
         received_bytes: {type: integer, description: The length of the body.}
         stored_bytes: {type: integer, description: 'The new blocks, before compression and redundancy.'}
         tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
         warning: {type: string}
+    DirectoryPage:
+      type: object
+      required: [node, entries, truncated]
+      properties:
+        node: {$ref: '#/components/schemas/DirectoryEntry'}
+        entries: {type: array, items: {$ref: '#/components/schemas/DirectoryEntry'}}
+        truncated: {type: boolean, description: More entries follow.}
+    DirectoryEntry:
+      type: object
+      required: [name, segment, cid, type, size]
+      properties:
+        name: {type: string}
+        segment: {type: string, description: 'The exact name, percent-encoded.'}
+        cid: {type: string}
+        type: {enum: [file, directory, symlink, unknown]}
+        size: {type: integer}
+        error: {type: string, description: Why the node cannot be read.}
     AddedVersion:
       type: object
       required: [name, version, created]

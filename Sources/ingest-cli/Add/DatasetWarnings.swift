@@ -16,10 +16,6 @@ struct DatasetWarnings {
                 "each path is a version, and '\(name)' means only \(name)@\(newest); "
                     + "use -w to store several paths as one version")
         }
-        await NameWarning.show(for: name, client)
-        if newest == added.count, client.hasToken {
-            await NameWarning.showOtherOwner(of: name, client)
-        }
         DraftNotice.warnWriter(entry?.drafts, of: name)
         guard let previous = entry?.latest else { return }
         do {

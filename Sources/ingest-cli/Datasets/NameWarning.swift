@@ -4,7 +4,7 @@ import Multiformats
 import S3Protocol
 
 /// Warns about a dataset that commands such as `get` find only as `NAME@latest`, and about one
-/// whose name hides a version of another.
+/// whose name hides a version of another. For an upload or an edit, the daemon does.
 enum NameWarning {
     static func show(for name: String, owner: String? = nil, _ client: ServiceClient) async {
         let text = await message(for: name) { try await client.resolvePath($0, owner: owner) }
@@ -13,63 +13,26 @@ enum NameWarning {
         if let hidden { Console.shared.warn(hidden) }
     }
 
-    /// Warns if the name of a new dataset is also that of another owner's, which was not changed.
-    static func showOtherOwner(of name: String, _ client: ServiceClient) async {
-        // No failure may fail the finished command.
-        guard let own = await entry(name, owner: nil, client), own.owner != nil,
-            let versions = try? await client.datasets(named: name, owner: nil),
-            let other = versions.first(where: { $0.name == name && $0.owner != own.owner })
-        else { return }
-        let owner = other.ownerName ?? other.owner ?? "none"
-        Console.shared.warn(
-            "this token has created its own dataset '\(name)', and has not changed that of the owner "
-                + "\(owner); to write there, use a token of that owner")
-    }
-
     /// Warns if a dataset already has the name that would select a new tag.
     static func show(forTag tag: String, of version: CatalogVersion, _ client: ServiceClient) async
     {
         let (base, owner) = (version.pin.name, version.pin.owner ?? "none")
-        for name in ["\(base)@\(tag)", "\(base)--\(tag)"] {
-            guard await entry(name, owner: owner, client) != nil else { continue }
-            Console.shared.warn(hiding(tag, of: base, by: name))
+        for kind in [HiddenName.Kind.reference, .versionBucket] {
+            let hidden = HiddenName(kind, base: base, suffix: tag)
+            guard await entry(hidden.name, owner: owner, client) != nil else { continue }
+            Console.shared.warn(hidden.warning)
         }
     }
 
-    /// An exact name wins over `NAME@VERSION`, and over the S3 bucket `NAME--VERSION`.
-    ///
     /// - Parameter entry: Finds the dataset with exactly this name.
     static func hiddenVersionMessage(for name: String, entry: (String) async -> CatalogEntry?) async
         -> String?
     {
-        if let at = name.utf8.lastIndex(of: UInt8(ascii: "@")) {
-            let base = String(decoding: name.utf8[..<at], as: UTF8.self)
-            let version = String(decoding: name.utf8[at...].dropFirst(), as: UTF8.self)
-            // Even if the version does not exist yet: the user probably wanted to create a tag.
-            if !version.isEmpty, await entry(base) != nil {
-                return hiding(version, of: base, by: name)
-                    + "; to name a version, use ingest-cli dataset tag"
-            }
-        }
-        for (base, version) in BucketName.versionReadings(of: name) {
-            guard let found = await entry(base),
-                found.tags[version] != nil || version == "latest" || UInt(version) != nil
-            else { continue }
-            return hiding(version, of: base, by: name)
-        }
-        for (base, draft) in BucketName.draftReadings(of: name) {
-            guard await entry(base) != nil else { continue }
-            return
-                "'\(name)' is a separate dataset, and hides the draft '\(draft)' of '\(base)' from "
-                + "S3 clients; rename it with ingest-cli dataset rename"
+        for reading in HiddenName.readings(of: name) {
+            guard let found = await entry(reading.base) else { continue }
+            if reading.applies(tags: found.tags) { return reading.warning }
         }
         return nil
-    }
-
-    private static func hiding(_ version: String, of base: String, by name: String) -> String {
-        let readers = name == "\(base)@\(version)" ? "" : " from S3 clients"
-        return "'\(name)' is a separate dataset, and hides version '\(version)' of '\(base)'"
-            + "\(readers); rename it with ingest-cli dataset rename"
     }
 
     private static func entry(_ name: String, owner: String?, _ client: ServiceClient) async
@@ -99,7 +62,6 @@ enum NameWarning {
         } catch {
             // The name is ambiguous or means nothing, which the warning explains.
         }
-        return "'\(name)' can also be read as a CID or a path; refer to this dataset as "
-            + "'\(name)@latest', or rename it with ingest-cli dataset rename"
+        return HiddenName.warning(forAmbiguous: name)
     }
 }

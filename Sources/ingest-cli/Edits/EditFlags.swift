@@ -51,8 +51,6 @@ struct EditFlags: ParsableArguments {
             Console.notify("the dataset '\(edit.dataset)' would be created")
         } else if createsDataset {
             Console.notify("'\(edit.dataset)' is a new dataset")
-            if edit.draft == nil { await NameWarning.show(for: edit.dataset, owner: owner, client) }
-            if client.hasToken { await NameWarning.showOtherOwner(of: edit.dataset, client) }
         } else if edit.draft == nil {
             await DraftNotice.warnWriter(of: DatasetAddress(edit.dataset, owner: owner), client)
         }

@@ -42,7 +42,7 @@ def names_select_the_newest_version(bench):
         client.run('pin', 'rm', '--now', 'a/b c')
         expect(daemon.api.get('/ipfs/a%2Fb%20c').body == b'B', 'the previous version was removed')
         expect(set(daemon.pins()) == {first, second}, 'the first version went with the third, which has its root')
-        expect('no pin is named' in client.run('pin', 'ls', 'missing', status=REFUSED)[1], 'unclear error')
+        expect('no dataset is named' in client.run('pin', 'ls', 'missing', status=REFUSED)[1], 'unclear error')
 
 
 def only_the_owner_or_an_admin_changes_a_pin(bench):

@@ -364,7 +364,7 @@ def operations():
 
 
 # Whoever asks for these says nothing and hears nothing that a token protects.
-OPEN_PATHS = '/livez', '/readyz', '/ui/', '/openapi.yaml'
+OPEN_PATHS = '/', '/livez', '/readyz', '/ui/', '/openapi.yaml'
 
 
 @expects_errors('reload failed')

@@ -79,6 +79,107 @@ struct AddPathTests {
         }
     }
 
+    @Test func theResponseAndAGetNameTheURLThatReadsTheFile() async throws {
+        try await InProcessAPI.run { api in
+            let root = try #require(try await api.putFile("set/f", "old").root)
+            for target in ["set/a%20b/c%2B", "lab%2Fraw/f", "set/g?draft=job", "\(root)/f"] {
+                let url = try #require(try await api.putFile(target, target).url)
+                #expect(try await api.send(.get, url).text == target)
+                let redirect = try await api.send(.get, "/add/" + target)
+                #expect(redirect.status == 307 && redirect.headers[.location] == url)
+            }
+        }
+    }
+
+    @Test func aParameterCanTakeThePlaceOfThePath() async throws {
+        try await InProcessAPI.run { api in
+            let summary = try await api.putFile("set?path=a+b%2Fc&message=m", "text")
+            #expect(summary.url == "/ipfs/set/a%20b/c")
+            #expect(try await api.send(.get, "/ipfs/set?path=a%20b%2Fc").text == "text")
+            #expect(try await api.send(.get, "/ipfs/set/a%20b/c?path=other").text == "text")
+            for path in ["", "%2Fa", "a%2F..%2Fb", "a%2F%2Fb"] {
+                #expect(
+                    try await api.send(.put, "/add/set?path=" + path, body: "text").status == 400)
+            }
+        }
+    }
+
+    @Test func aNameThatHidesSomethingGetsAWarning() async throws {
+        try await InProcessAPI.run { api in
+            let root = try #require(try await api.putFile("set/f", "text").root)
+            let warnings = [
+                root: "read as a CID", "set--1": "hides version '1'",
+                "set_draft_a": "hides the draft",
+                "set%2Ff": "read as a CID or a path",
+            ]
+            for (name, warning) in warnings {
+                #expect(try await api.putFile("\(name)/f", name).warning?.contains(warning) == true)
+            }
+            #expect(try await api.putFile("set--backup/f", "text").warning == nil)
+            let added = try await api.post(["d/a": "one"], "name=set@2").json(AddedOutput.self)
+            #expect(added.warning?.contains("hides version '2'") == true)
+        }
+    }
+
+    @Test func aNameOfAnotherOwnerGetsAWarningIfTheTokenMaySeeIt() async throws {
+        try await InProcessAPI.run { api in
+            var warnings: [String?] = []
+            for (scope, name) in [
+                ("ingest", "a"), ("admin", "a"), ("admin", "a"), ("admin", "b"), ("ingest", "b"),
+            ] {
+                let reply = try await api.send(
+                    .put, "/add/\(name)/f", as: scope, body: "\(warnings.count)")
+                warnings.append(try reply.json(AddSummary.self).warning)
+            }
+            #expect(warnings.map { $0 != nil } == [false, true, false, false, false])
+            #expect(warnings[1]?.contains("its own dataset 'a'") == true)
+        }
+    }
+
+    @Test func aGzipFileThatIsStoredExpandedGetsAWarning() async throws {
+        let gzipOfText: [UInt8] = [
+            31, 139, 8, 0, 0, 0, 0, 0, 2, 3, 43, 73, 173, 40, 1, 0, 199, 167, 139, 59, 4, 0, 0, 0,
+        ]
+        try await InProcessAPI.run { api in
+            let gzip: HTTPFields = [.contentEncoding: "gzip"]
+            for (name, headers, warns) in [
+                ("a.gz", gzip, true), ("a", gzip, false), ("b.gz", [:], false),
+            ] {
+                let reply = try await api.send(
+                    .put, "/add/set/" + name, headers: headers, bytes: gzipOfText)
+                #expect(
+                    try (reply.json(AddSummary.self).warning?.contains("expanded") == true) == warns
+                )
+            }
+        }
+    }
+
+    @Test func aFormKeepsTheBackslashesInItsNames() async throws {
+        try await InProcessAPI.run { api in
+            let form = InProcessAPI.form([#"a\(1)"#: "1", #"b\"#: "2", #"c\"d"#: "3"])
+            _ = try await api.send(.post, "/add/set/", headers: Self.formType, bytes: form)
+            for (name, text) in ["a%5C(1)": "1", "b%5C": "2", "c%22d": "3"] {
+                #expect(try await api.send(.get, "/ipfs/set/" + name).text == text)
+            }
+        }
+    }
+
+    @Test func browsersAndPasswordClientsFindTheirWay() async throws {
+        try await InProcessAPI.run { api in
+            let start = try await api.send(.get, "/", as: nil, headers: [.accept: "text/html,*/*"])
+            #expect(start.status == 302 && start.headers[.location] == "ui/")
+            #expect(try await api.send(.get, "/", as: nil).status == 404)
+            #expect(
+                try await api.send(.get, "/ipfs/fotos/f").text.contains(
+                    "no dataset is named 'fotos'"))
+            let pipe: HTTPFields = [.transferEncoding: "chunked"]
+            for (headers, isOffered) in [([:], true), (pipe, false)] {
+                let reply = try await api.send(.put, "/add/set/f", as: nil, headers: headers)
+                #expect(reply.headers[.wwwAuthenticate]?.contains("Basic") == isOffered)
+            }
+        }
+    }
+
     @Test func aKeyAppliesOnceForEachPath() async throws {
         try await InProcessAPI.run { api in
             var versions: [Int?] = []
