@@ -1,16 +1,42 @@
 """Concurrent clients under hangs, kills, failed disks and lost messages, in the manner of Jepsen (RFC 0042)."""
 import collections
+import concurrent.futures
+import contextlib
 import os
 
 from calls import call
 from catalog import mark
-from daemon import expect
+from daemon import eventually, expect
 from datasets.checks_edits import put
 from forms import Entry, add
 from history import judge, sites
 from history.clients import VERSIONS, Workload
 from history.nemesis import Nemesis
 from standing import CORRUPTION, DISK_FAULTS, FAILED_REQUESTS, expects_errors
+from wire import Exchange
+
+WRITER_COUNT = 12
+
+
+def expect_one_writer_creates_a_file(site, name, draft=''):
+    """All writers pass the check before the body, so the one at the commit decides."""
+    first, headers = site.nodes[0].daemon.api, [('If-None-Match', '*'), ('Transfer-Encoding', 'chunked')]
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(WRITER_COUNT) as pool:
+        writers = [
+            stack.enter_context(Exchange(
+                site.nodes[number % len(site.nodes)].daemon.api, 'PUT', f'/add/race/{name}{draft}', headers))
+            for number in range(WRITER_COUNT)]
+        eventually(lambda: len(first.get_lines('/uploads')) == WRITER_COUNT, 'the writers do not begin')
+
+        def finish(number):
+            writers[number].send_chunk(b'%d' % number)
+            writers[number].end_chunks()
+            return writers[number].answer()
+        answers = list(pool.map(finish, range(WRITER_COUNT)))
+    statuses = [answer.status for answer in answers]
+    expect(sorted(statuses) == [200] + [412] * (WRITER_COUNT - 1), 'the writers of %s get %s', name, statuses)
+    stored = first.get(answers[winner := statuses.index(200)].json['url']).body
+    expect(stored == b'%d' % winner, 'writer %d has won, but the file has %s', winner, stored)
 
 
 def run_history(bench, site):
@@ -19,6 +45,8 @@ def run_history(bench, site):
     put(first.daemon.api, {'seed': b'seed'}, name='job', target='/')
     expect(add(first.daemon.api, [Entry('seed', b'seed')], name=VERSIONS).root, 'cannot add the first version')
     call(first.daemon.api, 'PUT', f'/catalog/{VERSIONS}/tags/kept', version=1)
+    expect_one_writer_creates_a_file(site, 'in-version')
+    expect_one_writer_creates_a_file(site, 'in-draft', '?draft=job')
     workload = Workload(bench, site)
     workload.try_each_call()
     nemesis = Nemesis(bench, site, workload)

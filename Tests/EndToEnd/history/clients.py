@@ -33,15 +33,15 @@ class Workload:
 
     def try_each_call(self):
         """A call that cannot succeed even without a fault would only add unknown outcomes."""
-        calls = (self.s3_put, self.s3_put_if, self.s3_delete, self.http_post, self.http_put, self.cli_put,
-                 self.cli_commit, self.cli_put_to_job, self.cli_discard, self.cli_add, self.cli_remove)
+        calls = (self.s3_put, self.s3_put_if, self.s3_delete, self.http_post, self.http_put, self.http_create,
+                 self.cli_put, self.cli_commit, self.cli_put_to_job, self.cli_discard, self.cli_add, self.cli_remove)
         for call in calls:
             call(self._site.routes[0], self._bench.random)
             expect(self.history[-1].outcome == OK, 'this call fails without a fault:\n%s', self.history[-1])
 
     def start(self):
         s3 = [self.s3_put] * 4 + [self.s3_get] * 4 + [self.s3_delete, self.s3_put_if, self.s3_put_if]
-        put = [self.cli_put] * 3 + [self.http_post, self.http_put, self.cli_add, self.cli_put_to_job]
+        put = [self.cli_put] * 3 + [self.http_post, self.http_put, self.http_create, self.cli_add, self.cli_put_to_job]
         manage = [self.cli_commit, self.cli_discard, self.cli_remove, self.cli_add, self.cli_put_to_job]
         self._start([s3] * 4 + [[self.s3_get], put, put, manage])
 
@@ -152,6 +152,16 @@ class Workload:
         def send(api, key, content):
             return api.request('PUT', f'/add/{key}?draft=s3', body=content).status == 200
         self._http_write(route, generator, 'PUT /add', send)
+
+    def http_create(self, route, generator):
+        with self._operation(generator.choice(OBJECT_KEYS), 'write', stores=True, expected=None) as operation:
+            api = API('127.0.0.1', route[0][0], [('X-History', operation.tag)], timeout=TIMEOUT_SECONDS)
+            with contextlib.suppress(WireError):
+                target = f'/add/{operation.key}?draft=s3'
+                status = api.request('PUT', target, [('If-None-Match', '*')], operation.tag.encode()).status
+                operation.detail = f'PUT /add if absent {status}'
+                if status in (200, 412):
+                    operation.kind, operation.outcome = 'write' if status == 200 else 'refused', OK
 
     def _http_write(self, route, generator, detail, send):
         with self._operation(generator.choice(OBJECT_KEYS), 'write', stores=True) as operation:

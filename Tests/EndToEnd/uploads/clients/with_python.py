@@ -28,9 +28,11 @@ async def send_with_aiohttp():
 
 
 if library == 'requests':
-    send(requests.Session(), 'data')
+    session = requests.Session()
+    session.mount('http://', requests.adapters.HTTPAdapter(max_retries=3))
+    send(session, 'data')
 elif library == 'httpx':
     # An unoptimized daemon on a busy machine can exceed the default of 5 seconds.
-    send(httpx.Client(timeout=300), 'content')
+    send(httpx.Client(timeout=300, transport=httpx.HTTPTransport(retries=3)), 'content')
 else:
     asyncio.run(send_with_aiohttp())
