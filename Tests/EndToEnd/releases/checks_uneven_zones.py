@@ -93,7 +93,7 @@ def mixed_peers_agree_across_a_rebalance_and_drains(bench):
     if released_version() < 4:
         raise CheckSkipped('INGEST_RELEASED_BIN has a release without disks')
     settings = {'INGESTD_TIMERS_REPAIR': '500ms', 'INGESTD_TIMERS_LIVENESS': '1s', 'INGESTD_TIMERS_CAPACITY': '2s'}
-    sizes = [8 * MIB, 8 * MIB, 12 * MIB, 64 * MIB]
+    sizes = [3 * MIB, 3 * MIB, 4 * MIB, 64 * MIB]
     cluster = Servers(bench, peers=4, disks=4, capacities=sizes, zones='abca', environment=settings)
     for peer in cluster.peers[::2]:
         peer.program = released_daemon()
