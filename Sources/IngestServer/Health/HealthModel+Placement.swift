@@ -56,7 +56,7 @@ extension HealthModel {
         if inZone > 0, observed.roots.hasZoneAlternative {
             let alternative =
                 observed.clusterVersion >= 9
-                ? "the placements that would survive it survive fewer servers; add servers to the "
+                ? "that is possible only at the cost of a server, so add servers to the "
                     + "smaller zones, or use more parity fragments"
                 : "from cluster version 9, repair moves them if that costs no server"
             notes.append(
