@@ -33,8 +33,8 @@ package struct BalancePlanner: Sendable {
 
     /// The most files of a holder that a plan chooses from.
     private static let choiceCount = 1000
-    /// The work after which `advance` returns. A unit is about a microsecond in an optimized build.
-    private static let workLimit = 15_000
+    /// The work after which `advance` returns, in units of one file or group that it looks at.
+    private static let workLimit = 10_000
 
     package private(set) var plan = BalancePlan()
     /// Whether the plan has reached its limit, or no further move exists.

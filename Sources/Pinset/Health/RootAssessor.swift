@@ -152,9 +152,13 @@ package struct RootAssessor: Sendable {
     ) {
         for cid in cids {
             var tally = PlacementGroup.Tally()
-            if let number = state.shards.number(ofShard: cid),
-                let group = state.shards.group(of: number).flatMap({ state.placements[$0] })
+            let number = state.shards.number(ofShard: cid)
+            let id = number.flatMap(state.shards.group(of:))
+            if isCensusOnly, let id,
+                let known = verdicts[VerdictKey(origin: origin, group: id)]?.condition
             {
+                sum.census.add(1, known)
+            } else if let number, let group = id.flatMap({ state.placements[$0] }) {
                 tally.add(state.shards.description(of: number), times: 1)
                 add(tally, verdict(on: group, terms, origin: origin, in: state), to: &sum, terms)
             } else if let shard = state.shards[cid] {

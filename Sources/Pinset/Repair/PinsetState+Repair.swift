@@ -223,11 +223,13 @@ extension PinsetState {
     /// Whether `peersForAnotherCopy` finds any, without ranking them.
     func hasTarget(for file: ShardRecord, lost: Set<PeerID>) -> Bool {
         let demands = demands(on: file)
-        let able = peersWithSpace(for: file)
-        let eligible =
-            isOnDownServer(file, lost: lost)
-            ? repairRule(for: file, among: able, lost: lost).eligible : able.map(\.site)
-        return eligible.contains { site in demands.contains { $0.allows(site) } }
+        func isAllowed(_ site: Site) -> Bool { demands.contains { $0.allows(site) } }
+        guard isOnDownServer(file, lost: lost) else {
+            let canStore = canStore(file)
+            return peers.values.contains { canStore($0) && isAllowed($0.site) }
+        }
+        return repairRule(for: file, among: peersWithSpace(for: file), lost: lost).eligible
+            .contains(where: isAllowed)
     }
 
     /// The rule for a missing file, and those of the holders that repair may use for it now.
@@ -258,15 +260,19 @@ extension PinsetState {
 
     /// The peers that could store another copy of a file, regardless of allocations and zones.
     func peersWithSpace(for file: ShardRecord) -> [PeerRecord] {
+        allRecords.filter(canStore(file))
+    }
+
+    private func canStore(_ file: ShardRecord) -> (PeerRecord) -> Bool {
         let (taken, isDrained) = (siblingDomains(of: file), isDrained(file))
-        return sortedPeers.compactMap { id in
-            guard let holder = peers[id], holder.storesShards, holder.isReliable,
+        return { [failureDomain] holder in
+            guard holder.storesShards, holder.isReliable,
                 (isDrained ? holder.spareByteCount : holder.freeByteCount)
                     >= file.description.fileByteCount
-            else { return nil }
+            else { return false }
             // Replacing a corrupt fragment adds none to a host that a changed label has crowded.
-            if let copy = file.copy(on: id) { return copy.isGood ? nil : holder }
-            return taken.contains(failureDomain.domain(of: holder.site)) ? nil : holder
+            if let copy = file.copy(on: holder.peer) { return !copy.isGood }
+            return !taken.contains(failureDomain.domain(of: holder.site))
         }
     }
 

@@ -34,7 +34,7 @@ package struct RelocationScan: Sendable {
     /// The least space that each holder has had since the oldest verdict.
     private var space: [Int] = []
 
-    package init(examinationLimit: Int = 48) { self.examinationLimit = examinationLimit }
+    package init(examinationLimit: Int = 24) { self.examinationLimit = examinationLimit }
 
     /// The next file that each holder is to copy to a better place.
     package mutating func next(

@@ -7,7 +7,8 @@ import ShardPlanner
 /// How long the background searches hold the state while many 8+4 shards are misplaced.
 enum Scans {
     private static let diskCount = 12
-    private static let diskByteCount = 20 << 40
+    /// Of all disks together, so that the shards fill a third of those that have space.
+    private static let totalByteCount = 720 << 40
     private static let decisionCount = 16_384
     private static let tickCount = 600
     private static let targetSeconds = 0.05
@@ -37,6 +38,7 @@ enum Scans {
     private static func measure(_ cluster: inout Cluster) -> [(title: String, seconds: Double)] {
         var rows = [("Repair scan, while a zone is full", longestTick(in: cluster.state))]
         rows.append(("Survey for `health`", longestSurveyStep(in: cluster.state)))
+        let diskByteCount = totalByteCount / cluster.state.holders.count
         for disk in cluster.state.holders where disk.capacityByteCount == 0 {
             Cluster.expect(cluster.apply(.setCapacity(disk.peer, byteCount: diskByteCount)))
         }
@@ -84,7 +86,7 @@ enum Scans {
         try Scale.makeCluster(serverCount: serverCount, diskCount: diskCount) {
             "zone-\($0 % 3)"
         } capacity: { server, _ in
-            server % 3 == 0 ? 0 : diskByteCount
+            server % 3 == 0 ? 0 : totalByteCount / (serverCount * diskCount)
         }
     }
 }
