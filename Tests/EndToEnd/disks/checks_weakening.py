@@ -13,9 +13,9 @@ from datasets.checks_edits import put
 from disks.servers import Servers
 from edit_model.advice import WAIT
 from forms import random_bytes
-from protection import Watch, expect_tolerance, take_survey
+from protection.surveys import Watch, expect_tolerance, take_survey
 from standing import expects_errors
-from tolerances import Tolerance
+from protection.tolerances import Tolerance
 from trees import read_tree
 from workers import is_idle
 

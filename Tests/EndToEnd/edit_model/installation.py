@@ -11,7 +11,7 @@ from disks.secure_servers import SecureServers
 from edit_model.faults import start_all
 from imports import sources
 from operations.balancer import Balanced
-from protection import Watch
+from protection.surveys import Watch
 
 KEPT_COMMANDS = 20
 # Of each disk, for the servers in the order of their creation.

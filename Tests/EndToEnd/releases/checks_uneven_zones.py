@@ -9,14 +9,14 @@ from datasets.checks_edits import put
 from disks.servers import Servers
 from edit_model.advice import WAIT
 from forms import random_bytes
-from protection import Watch, expect_tolerance
+from protection.surveys import Watch, expect_tolerance
 from release_fixtures import unpack
 from release_servers import run_ingestd
 from releases import uneven_zones
 from releases.checks_release import HOLD_BACK, released_daemon, released_version, switch
 from releases.uneven_zones import duplicated, list_files
 from standing import DISK_FAULTS, expects_errors
-from tolerances import Tolerance
+from protection.tolerances import Tolerance
 from trees import read_tree
 from workers import is_idle
 

@@ -9,8 +9,8 @@ from cluster import MIB, Cluster
 from cluster_version import expect_newest_version
 from daemon import eventually, expect
 from datasets.checks_edits import put
-from protection import expect_tolerance
-from tolerances import Tolerance
+from protection.surveys import expect_tolerance
+from protection.tolerances import Tolerance
 from workers import is_idle
 
 ZONES = 'abca'

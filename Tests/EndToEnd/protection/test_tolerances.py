@@ -2,8 +2,8 @@
 
 import unittest
 
-from protection import Holding, Survey, find_weakening
-from tolerances import File, Form, Site, best_tolerance, replica, tolerance_of
+from protection.surveys import Holding, Survey, find_weakening
+from protection.tolerances import File, Form, Site, best_tolerance, replica, tolerance_of
 
 CODE = Form.of_code('8+4')
 SERVERS = [[Site(f'{number}:{disk}', str(number), zone) for disk in range(6)] for number, zone in enumerate('aabc')]

@@ -12,7 +12,7 @@ import threading
 from calls import Refused, call
 from daemon import CheckFailed, eventually, expect
 from fragments import code_of
-from tolerances import File, Form, Site, best_tolerance, replica, strongest, tolerance_of, weakest
+from protection.tolerances import File, Form, Site, best_tolerance, replica, strongest, tolerance_of, weakest
 from wire import WireError
 
 # A smaller shard has replicas instead of fragments.

@@ -1,0 +1,1 @@
+"""The judge of the guarantee that maintenance never weakens data."""
