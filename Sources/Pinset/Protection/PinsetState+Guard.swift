@@ -22,7 +22,12 @@ extension PinsetState {
         -> Bool
     {
         let files = ListedFiles(of: shard, in: self)
-        return releaseGuard(for: shard).allows(files, toBecome: files.removing(where: isReleased))
+        let releaseGuard = releaseGuard(for: shard)
+        let after = files.removing(where: isReleased).tolerances
+        // The usual case needs no search among the duplicates or forms of before.
+        let best = releaseGuard.required(of: .unlimited)
+        return after.allSatisfy { $0.covers(best) }
+            || releaseGuard.allows(files.tolerances, toBecome: after)
     }
 
     // MARK: - Replacing shards
