@@ -37,7 +37,7 @@ package struct Draft: Equatable, Sendable {
     package var cidOptions: String?
     /// Oldest first, and never empty. For one path, the later write wins.
     package var writes: [DraftWrite]
-    /// Set by its first write. Whoever may write to such a draft may discard it, and it expires when
+    /// Set by its first write. A token that may write to such a draft may discard it, and it expires when
     /// it is idle (RFC 0051).
     package var isTemporary = false
 
