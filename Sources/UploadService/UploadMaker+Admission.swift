@@ -1,4 +1,6 @@
 import AsyncSupport
+import ClusterCore
+import EditService
 import IngestAPI
 import Pinset
 import ShardPlanner
@@ -24,6 +26,14 @@ extension UploadMaker {
         guard count < Self.openLimit else {
             throw UploadServiceError.tooManyOpen(count: count)
         }
+    }
+
+    /// For content that several uploads will store. A single upload checks its size when it opens.
+    package func checkQuota(for byteCount: Int, in destination: EditDestination) async throws {
+        guard let quota = destination.quotaByteCount, let owner = destination.owner else { return }
+        let used = try await peer.driver.read(.applied) { $0.charge(ofOwner: owner) }
+        try QuotaAllowance(quotaByteCount: quota, used: used)
+            .admit(byteCount: byteCount, destination.options)
     }
 
     /// Whether a token may continue or abort an upload.

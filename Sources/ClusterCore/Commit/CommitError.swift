@@ -7,7 +7,8 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
     case aborted(UploadID)
     case notReserved(shard: Int)
     case contentChanged(shard: Int)
-    case quotaExceeded(QuotaAllowance)
+    /// `byteCount` is set if the size of the content was known beforehand.
+    case quotaExceeded(QuotaAllowance, byteCount: Int? = nil)
     case removedDataExceeded(byteCount: Int, allowedByteCount: Int)
     case unreadable(UnreadableShard)
     case belowRedundancy(shardCount: Int)
@@ -23,11 +24,12 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
             "shard \(shard) is in the upload journal but not in the cluster state"
         case .contentChanged(let shard):
             "the resent data differs from the data sent earlier: shard \(shard) has a different CID"
-        case .quotaExceeded(let allowance):
+        case .quotaExceeded(let allowance, let byteCount):
             "token quota of \(ByteCountText.text(allowance.quotaByteCount)) exceeded: its pins, drafts "
-                + "and open uploads leave \(ByteCountText.text(allowance.byteCount)) for this request; "
-                + "abort uploads (ingest-cli uploads; multipart ones with an S3 client), commit or discard drafts (ingest-cli draft ls), "
-                + "remove old versions (ingest-cli prune), or ask an admin for a larger quota"
+                + "and open uploads leave \(ByteCountText.text(allowance.byteCount)) for this request"
+                + (byteCount.map { ", which has \(ByteCountText.text($0))" } ?? "")
+                + "; remove data that is no longer needed (see ingest-cli uploads, draft ls and "
+                + "dataset ls), or ask an admin for a larger quota"
         case .removedDataExceeded(let byteCount, let allowed):
             "the owner's removed versions and pins still hold \(ByteCountText.text(byteCount)), and its "
                 + "quota allows \(ByteCountText.text(allowed)) of removed data; wait until their undo "

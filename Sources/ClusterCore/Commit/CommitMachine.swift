@@ -76,6 +76,7 @@ package struct CommitMachine: Sendable {
         case .open:
             phase = .opening
             updateAllowance(in: state)
+            try checkKnownSize()
             try allowance.check(Charge(recordOf: plan.options))
             try checkRemovedData(in: state)
             return [.register, .perform(opening(in: state))]
@@ -143,6 +144,15 @@ package struct CommitMachine: Sendable {
         guard let quota = plan.quotaByteCount, let owner = plan.options.owner else { return }
         allowance = QuotaAllowance(
             quotaByteCount: quota, used: state.charge(ofOwner: owner, besides: plan.upload))
+    }
+
+    /// With a base or a source, the size does not tell how much of the content is new.
+    private func checkKnownSize() throws(CommitError) {
+        let options = plan.options
+        guard plan.quotaByteCount != nil, options.base == nil, options.sources.isEmpty,
+            let byteCount = options.expectedByteCount
+        else { return }
+        try allowance.admit(byteCount: byteCount, options)
     }
 
     /// A removal or a commit adds no content, and is how an owner frees space.

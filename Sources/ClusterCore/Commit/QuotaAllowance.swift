@@ -21,4 +21,17 @@ package struct QuotaAllowance: Equatable, Sendable {
     package func check(_ added: Charge) throws(CommitError) {
         if (used + added).byteCount - used.byteCount > byteCount { throw .quotaExceeded(self) }
     }
+
+    /// Refuses content of a known size before its first byte, so that it cannot use up the quota.
+    ///
+    /// The size counts as overhead, whose free part covers the framing of a small request. What
+    /// compression leaves of the content is not known beforehand.
+    package func admit(byteCount: Int, _ options: UploadOptions) throws(CommitError) {
+        guard byteCount > 0, !options.compresses else { return }
+        do {
+            try check(Charge(overheadByteCount: byteCount))
+        } catch {
+            throw .quotaExceeded(self, byteCount: byteCount)
+        }
+    }
 }

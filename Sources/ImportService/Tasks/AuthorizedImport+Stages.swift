@@ -212,6 +212,7 @@ extension AuthorizedImport {
         let reusable = try await environment.driver.read { [id = job.dataset] state in
             state.version(.latest, of: id).flatMap { state.record(of: $0) }?.contentByteCount ?? 0
         }
+        try await environment.maker.checkQuota(for: byteCount - reusable, in: destination)
         try await environment.maker.checkRoom(for: byteCount - reusable, options)
     }
 

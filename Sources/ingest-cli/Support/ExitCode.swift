@@ -41,10 +41,13 @@ struct CommandOutcome: Error {
                 "interrupted; run ingest-cli pin ls to check whether the upload completed")
         case UploadInterruption.stillOpen(let upload, let cause):
             let outcome = CommandOutcome(cause)
+            let lacksSpace = [.noSpace, .quotaExceeded].contains((cause as? ClientError)?.errorCode)
+            let state =
+                lacksSpace ? "holds its space" : "may be complete if all of it was sent"
             self.init(
                 outcome.code,
-                "\(outcome.message ?? "the output was closed"); upload \(upload) is kept, and may "
-                    + "be complete if all of it was sent; run the same command to resume, or "
+                "\(outcome.message ?? "the output was closed"); upload \(upload) is kept, and "
+                    + "\(state); run the same command to resume, or "
                     + "ingest-cli uploads abort \(upload) to discard it"
             )
         case let closed as OutputClosed where closed.isByReader: self.init(.local, nil)

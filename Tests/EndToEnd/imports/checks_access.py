@@ -72,6 +72,7 @@ def tokens_limit_imports_and_credentials_stay_secret(bench):
         lab().run('import', 's3://b/lab/', 'elsewhere', status=REFUSED)
         small = token('import', '--name', 'small', '--source', 's3://b/', '--quota', '500kB')
         expect_fields(small().job('s3://b/lab/', 'data', status=REFUSED), error_code='quota-exceeded')
+        expect(not source.fetched(), 'an import that is known to exceed the quota has fetched objects')
 
         # Another owner neither sees, cancels nor continues a stopped import.
         source.hook = lambda handler, key: key == 'lab/a' and handler.respond(403)

@@ -457,10 +457,7 @@ def with_a_token_no_more_is_stored_than_its_quota(bench):
         long = bench.directory / 'long'
         long.write_bytes(random_bytes('long', 20 * MIB))
         client.run('add', '--token-file', own, long, status=REFUSED)
-        reserved = daemon.storage()['reserved_bytes']
-        expect(reserved < 6 * MIB, 'what is refused keeps %d bytes from others', reserved)
-        upload, = api.get_lines('/uploads')
-        client.run('uploads', 'abort', upload['id'])
+        expect(not api.get_lines('/uploads'), 'a source that is known to exceed the quota has opened an upload')
         expect(add(api, [second]).root, 'another token has the same quota')
         daemon.unpin(root)
         client.run('add', '--token-file', own, files[1])
