@@ -36,7 +36,8 @@ package struct S3Responder: HTTPResponder {
                     try await serve(http, context: context, id: id, record: &record)
                 }
         } catch {
-            let failure = store.failure(error, requestID: id)
+            let failure = await namingIdleData(
+                in: store.failure(error, requestID: id), for: record.actor)
             response = .xml(failure.document(requestID: id), status: failure.code.status)
         }
         response["x-amz-request-id"] = id
@@ -74,6 +75,18 @@ package struct S3Responder: HTTPResponder {
         return try await record.actor.serve(behind: services.admission.admit()) {
             try await run(call, upload: upload)
         }
+    }
+
+    private func namingIdleData(in failure: S3Error, for actor: AuditActor) async -> S3Error {
+        let code: ErrorCode
+        switch failure.code {
+        case .quotaExceeded: code = .quotaExceeded
+        case .insufficientStorage: code = .noSpace
+        default: return failure
+        }
+        return S3Error(
+            failure.code, await services.namingIdleData(in: failure.message, code: code, for: actor)
+        )
     }
 
     /// - Returns: The digest of the token whose key signed the request; `nil` without tokens.

@@ -21,6 +21,7 @@ package struct APIResponder: HTTPResponder {
     let phase: @Sendable () -> PeerPhase
     let admission: WriteAdmission
     let resolver: RootResolver
+    let refusals: RefusalDetails
     /// `nil` for a standalone daemon, whose state is always current.
     let freshness: FreshnessGate?
     let metrics: DaemonMetrics
@@ -61,7 +62,8 @@ package struct APIResponder: HTTPResponder {
         } catch {
             response = await failure(
                 error, of: request.head, traits: route?.traits ?? [],
-                path: request.head.path.map { RequestTarget.redacted($0) }, requestID: requestID)
+                path: request.head.path.map { RequestTarget.redacted($0) }, requestID: requestID,
+                actor: actor)
         }
         ClientConnection.current?.markIfLast(&response)
         response.headers[.requestID] = requestID
@@ -159,12 +161,13 @@ package struct APIResponder: HTTPResponder {
         toForwarded request: Request, _ target: RequestTarget, context: APIContext
     ) async -> Response {
         var response: Response
+        var actor = AuditActor()
         do {
             let match = try table.match(request.method, target.path)
             guard match.route.traits.contains(.forwardable) else {
                 throw Problem(.methodNotAllowed, "only upload requests can be forwarded")
             }
-            let actor = try ForwardedRequest.actor(of: request)
+            actor = try ForwardedRequest.actor(of: request)
             let lease = try ForwardedRequest.lease(of: request)
             response = try await actor.serve(behind: admission.admitForwarded(under: lease)) {
                 try await match.route.handler(
@@ -177,7 +180,7 @@ package struct APIResponder: HTTPResponder {
             let path = target.path.map { String(decoding: $0, as: UTF8.self) }
             response = await failure(
                 error, of: request.head, traits: [], path: "/" + path.joined(separator: "/"),
-                requestID: Self.requestID(request.headers[.requestID]))
+                requestID: Self.requestID(request.headers[.requestID]), actor: actor)
         }
         if request.method == .head { Self.removeBody(of: &response) }
         return response
@@ -240,9 +243,9 @@ package struct APIResponder: HTTPResponder {
 
     private func failure(
         _ error: any Error, of request: HTTPRequest, traits: Route.Traits, path: String?,
-        requestID: String
+        requestID: String, actor: AuditActor
     ) async -> Response {
-        var problem = await Problem(error).namingDisks(in: resolver.driver)
+        var problem = await refusals.problem(error, for: actor)
         if PipedFile.isSent(by: request) { problem = PipedFile.withoutRetry(problem) }
         if problem.code == .bodyCut {
             log.notice(

@@ -68,6 +68,7 @@ package final class APIService: Sendable {
             refusesWeakerPlacement: settings.refusesWeakerPlacement, etcd: etcd,
             tokenFileFailure: settings.tokenFileFailure,
             repairProgress: { repairer?.progress ?? RepairProgress() })
+        let refusals = RefusalDetails(driver: driver, owners: owners, monitor: monitor)
         let collector = MetricsCollector(
             metrics: metrics, localID: peer.id, driver: driver, monitor: monitor,
             scrubber: scrubber, workers: workers, slots: slots,
@@ -91,7 +92,7 @@ package final class APIService: Sendable {
             pages: PageGuard(
                 names: settings.hostNames, cors: CORSPolicy(origins: settings.corsOrigins)),
             editor: editor, phase: { peer.phase }, admission: admission, metrics: metrics,
-            requestLog: requestLog)
+            requestLog: requestLog, refusals: refusals)
         retention = RetentionWorker(
             peer: peer.id, editor: editor, interval: peer.settings.timers.housekeeping
         ) { try await monitor.offlinePeers() }
@@ -103,7 +104,7 @@ package final class APIService: Sendable {
         let groups: [[Route]] = [
             UploadRoutes(
                 uploads: uploads, maker: maker, slots: slots, admission: admission,
-                metrics: metrics, monitor: monitor
+                metrics: metrics, monitor: monitor, refusals: refusals
             ).routes,
             fetches.routes,
             pins.routes,
@@ -140,7 +141,7 @@ package final class APIService: Sendable {
             driver: driver, monitor: monitor, fetcher: fetcher, startRepair: startRepair)
         var shared = Self.makeResponder(
             for: table, of: peer, settings: settings, access: access, rates: rates,
-            resolver: resolver, requestLog: requestLog, admission: admission)
+            resolver: resolver, requestLog: requestLog, admission: admission, refusals: refusals)
         responder = shared
         shared.table = table.overriding(writes.routes + statuses.routes + InapplicableRoutes.routes)
         compatibilityResponder = shared
@@ -193,7 +194,7 @@ package final class APIService: Sendable {
     private static func makeResponder(
         for table: RouteTable, of peer: LocalPeer, settings: APISettings, access: AccessControl?,
         rates: RequestRates?, resolver: RootResolver, requestLog: RequestLog,
-        admission: WriteAdmission
+        admission: WriteAdmission, refusals: RefusalDetails
     ) -> APIResponder {
         let pages = PageGuard(
             names: access == nil ? settings.hostNames : nil,
@@ -204,7 +205,7 @@ package final class APIService: Sendable {
         return APIResponder(
             table: table, pages: pages, access: access,
             rates: rates, phase: { peer.phase }, admission: admission,
-            resolver: resolver,
+            resolver: resolver, refusals: refusals,
             freshness: peer.client == nil ? nil : freshness,
             metrics: DaemonMetrics(), requestLog: requestLog, log: peer.log)
     }

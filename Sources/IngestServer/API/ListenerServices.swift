@@ -28,12 +28,13 @@ package final class ListenerServices: Sendable {
     package let admission: WriteAdmission
     let metrics: DaemonMetrics
     let requestLog: RequestLog
+    let refusals: RefusalDetails
 
     init(
         maker: UploadMaker, reader: BlockReader, slots: UploadSlots, slabs: SlabPool,
         access: AccessControl?, rates: RequestRates?, pages: PageGuard, editor: ClaimEditor,
         phase: @escaping @Sendable () -> PeerPhase, admission: WriteAdmission,
-        metrics: DaemonMetrics, requestLog: RequestLog
+        metrics: DaemonMetrics, requestLog: RequestLog, refusals: RefusalDetails
     ) {
         self.maker = maker
         self.reader = reader
@@ -47,6 +48,7 @@ package final class ListenerServices: Sendable {
         self.admission = admission
         self.metrics = metrics
         self.requestLog = requestLog
+        self.refusals = refusals
     }
 
     package var requiresTokens: Bool { access != nil }
@@ -165,6 +167,13 @@ package final class ListenerServices: Sendable {
         if case BlockReadError.corrupt = error { metrics.foundCorruptBlock() }
         let problem = Problem(error)
         return (problem.code, problem.message)
+    }
+
+    /// Adds the idle uploads and drafts to the message of a refusal for space or quota.
+    package func namingIdleData(in message: String, code: ErrorCode, for actor: AuditActor) async
+        -> String
+    {
+        await refusals.namingIdleData(in: message, code: code, for: actor)
     }
 
     /// The media type that the gateway gives a file with this name.

@@ -47,21 +47,28 @@ extension HealthModel {
             + "nearly full; \(waysToFreeSpace)"
     }
 
+    /// Idle data comes first, because discarding it needs no hardware and loses no version.
+    private var idleHint: String { observed.idleData.text.map { "\($0); otherwise " } ?? "" }
+
     private var usageStep: (remedy: String, command: String) {
         guard observed.removedByteCount > 0 else {
             return (
-                "add capacity, or delete data; to see who uses the space, run", "ingest-cli status"
+                idleHint + "add capacity, or delete data; to see who uses the space, run",
+                "ingest-cli status"
             )
         }
         return (
-            "add capacity, or delete removed pins with `ingest-cli pin rm --now --removed`; they still hold "
+            idleHint
+                + "add capacity, or delete removed pins with `ingest-cli pin rm --now --removed`; they still hold "
                 + "\(ByteCountText.text(observed.removedByteCount)). To list them, run",
             "ingest-cli pin ls -l --removed"
         )
     }
 
     private var waysToFreeSpace: String {
-        (removedPinHint ?? "remove versions with `ingest-cli prune` or `ingest-cli dataset rm`")
+        idleHint
+            + (removedPinHint
+                ?? "remove versions with `ingest-cli prune` or `ingest-cli dataset rm`")
             + ", or add capacity"
     }
 

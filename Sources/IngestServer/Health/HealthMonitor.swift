@@ -95,6 +95,9 @@ struct HealthMonitor: Sendable {
             for: try defaultPolicy(),
             shardByteCount: shardByteCount,
             refusesWeaker: refusesWeakerPlacement && observed.clusterVersion >= 8)
+        if isShort || observed.placementFailure != nil {
+            observed.idleData = try await idleData(holding: .space, for: nil)
+        }
         if observed.codedShardCount > 0 || defaultErasure != nil {
             do {
                 try ErasureCodec.checkAvailable()
@@ -132,6 +135,16 @@ struct HealthMonitor: Sendable {
     /// Those of all peers, as of the recent probes.
     func uploadActivities() async throws -> UploadActivities {
         UploadActivities(HealthModel(try await reachability(refresh: false)).disks)
+    }
+
+    func idleData(holding limit: IdleData.Limit, for token: TokenRecord?) async throws -> IdleData {
+        let isRemote = try await driver.read(.applied) { [localID] in
+            $0.allOpenUploads.contains { $0.lease != nil && $0.options.coordinator != localID }
+        }
+        let activities = isRemote ? try await uploadActivities() : localUploadActivities
+        return try await driver.read(.applied) {
+            IdleData(holding: limit, seenBy: token, activities, in: $0)
+        }
     }
 
     /// Adds when the oldest of a root's shard files was last verified.

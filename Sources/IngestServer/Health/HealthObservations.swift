@@ -50,6 +50,8 @@ struct HealthObservations: Sendable {
     var codedShardCount = 0
     /// The space that removed pins hold until their restore period ends.
     var removedByteCount = 0
+    /// Set only while space is short.
+    var idleData = IdleData()
     var drainStalls: [DrainStall] = []
     var drainShortfallByteCount = 0
     /// Whether the other holders have the space for the files of all offline ones.

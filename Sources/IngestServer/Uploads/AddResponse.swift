@@ -3,6 +3,7 @@ import Hummingbird
 import IngestAPI
 import NIOCore
 import PeerRuntime
+import Pinset
 import UploadService
 
 /// Drives a single-request upload and writes its response.
@@ -15,7 +16,8 @@ struct AddResponse: Sendable {
 
     let upload: AddRequest
     let context: APIContext
-    let driver: any ReplicatedState
+    let refusals: RefusalDetails
+    let actor: AuditActor
     let repeatsProgress: Bool
 
     /// Whether the response may start while the request body is still arriving.
@@ -61,7 +63,7 @@ struct AddResponse: Sendable {
                 throw error
             }
             guard case .failure(let error) = await outcome(of: receiving) else { return nil }
-            return await Problem(error).namingDisks(in: driver)
+            return await refusals.problem(error, for: actor)
         }
     }
 

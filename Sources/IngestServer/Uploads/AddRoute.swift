@@ -35,6 +35,7 @@ struct AddRoute: Sendable {
     let maker: UploadMaker
     let slots: UploadSlots
     let metrics: DaemonMetrics
+    let refusals: RefusalDetails
 
     func respond(to call: APICall, dialect: AnswerDialect) async throws -> Response {
         var parameters = try Self.parameters(of: call, dialect)
@@ -158,7 +159,8 @@ struct AddRoute: Sendable {
         call.context.acceptBody()
         return try await AddResponse(
             upload: AddRequest(body: body, upload: opened, lines: lines, slot: admitted.slot),
-            context: call.context, driver: maker.peer.driver,
+            context: call.context, refusals: refusals,
+            actor: AuditActor.current.first ?? AuditActor(),
             repeatsProgress: parameters.reportsProgress && dialect == .cluster
         ).make(mayStartEarly: mayStartEarly)
     }

@@ -22,13 +22,14 @@ struct UploadRoutes: Sendable {
     let admission: WriteAdmission
     let metrics: DaemonMetrics
     let monitor: HealthMonitor
+    let refusals: RefusalDetails
 
     private var driver: any ReplicatedState { maker.peer.driver }
 
     var routes: [Route] { singleRequestRoutes + resumableRoutes + BaseRoutes(maker: maker).routes }
 
     private var singleRequestRoutes: [Route] {
-        let add = AddRoute(maker: maker, slots: slots, metrics: metrics)
+        let add = AddRoute(maker: maker, slots: slots, metrics: metrics, refusals: refusals)
         let toPath = [HTTPRequest.Method.post, .put].map { method in
             Route(
                 method, "/add/{name}/{path*}", scopes: [.ingest], freshness: .local,

@@ -18,7 +18,7 @@ package struct Owners: Sendable {
         readFileTokens = fileTokens
     }
 
-    var hasAccessControl: Bool { readFileTokens != nil }
+    package var hasAccessControl: Bool { readFileTokens != nil }
 
     /// The tokens as the file lists them. Their names are those of their owners.
     package var fileTokens: [TokenRecord] { readFileTokens?() ?? [] }
@@ -49,6 +49,12 @@ package struct Owners: Sendable {
 
     package func token(for options: UploadOptions) async throws -> TokenRecord? {
         try await token(author: options.request?.author, owner: options.owner, name: options.name)
+    }
+
+    /// The token of a request, unless it has been revoked or this peer does not know it.
+    package func token(of actor: AuditActor) async throws -> TokenRecord? {
+        guard let id = actor.token, let owner = actor.owner else { return nil }
+        return try await read(.applied) { $0.author(id, of: owner) }
     }
 
     package func quota(of owner: String?) async throws -> Int? {
