@@ -146,6 +146,23 @@ extension ServiceClient {
         try await document(.POST, dataset, ["versions"], Self.items(["root": root]) + options)
     }
 
+    /// Adds an earlier version again, with its attributes.
+    package func rollBack(to version: CatalogVersion, options: [QueryItem]) async throws
+        -> CatalogVersion
+    {
+        // Without an owner, the caller's own dataset of that name would get the version.
+        let dataset = DatasetAddress(version.pin.name, owner: version.pin.owner ?? "none")
+        let source = Self.items(["rollback": "\(version.version)"])
+        do {
+            return try await addVersion(
+                root: version.pin.root, to: dataset, options: options + source)
+        } catch let error as ClientError where error.errorCode == .badParameter {
+            // Releases up to 0.8.0 reject the parameter. They take the attributes of the newest
+            // version that has this root.
+            return try await addVersion(root: version.pin.root, to: dataset, options: options)
+        }
+    }
+
     package func removeVersion(
         _ version: String, of dataset: DatasetAddress, undoWindow: String?
     ) async throws -> CatalogVersion {

@@ -19,7 +19,8 @@ extension ServiceClient {
     }
 
     /// Reports what is at a path of one of the caller's datasets.
-    func editTarget(_ location: DatasetLocation, draft: String?) async throws -> EditTargetDocument
+    package func editTarget(_ location: DatasetLocation, draft: String?) async throws
+        -> EditTargetDocument
     {
         let query = Self.items(["name": location.name, "target": "\(location.path)", "own": "true"])
         return try await get(APIPath.editTarget, query + Self.items(draft: draft))

@@ -76,11 +76,11 @@ extension UploadMaker {
     /// Calls `add`, which adds the root of a version. If that only repeats the newest version of the
     /// same dataset, the dataset's attributes are then rolled back.
     package func rollingBack<Result>(
-        to version: Claim?, _ pin: PinParameters, by token: TokenRecord?,
+        to version: Claim?, _ pin: PinParameters, by token: TokenRecord?, owner: String? = nil,
         add: () async throws -> Result
     ) async throws -> Result {
         guard let version else { return try await add() }
-        let options = try await options(for: pin, by: token)
+        let options = try await options(for: pin, by: token, owner: owner)
         let repeated = try await peer.driver.read {
             $0.clusterVersion >= 4 ? $0.repeatedClaim(on: version.root, by: options) : nil
         }

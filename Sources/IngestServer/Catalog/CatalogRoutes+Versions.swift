@@ -95,16 +95,38 @@ extension CatalogRoutes {
         guard let root = items.first(where: { $0.name == "root" })?.value, !root.isEmpty else {
             throw Problem(.badParameter, "root is missing; specify the CID of a stored root")
         }
-        let options = items.filter { $0.name != "root" && $0.name != "owner" }
+        let options = items.filter { !["root", "owner", "rollback"].contains($0.name) }
         let pin = try PinParameters(
             parsing: options + [QueryItem(name: "name", value: call.argument)], now: .now)
         let owner = try await ownerOfNewVersion(for: call)
         try Permission.change.check(call.token, name: pin.name, owner: owner)
-        let result = try await maker.claim(CID(root), pin, by: call.token, owner: owner)
+        let cid = try CID(root)
+        let source = try await rollbackSource(of: call, root: cid, owner: owner)
+        let result = try await maker.rollingBack(to: source, pin, by: call.token, owner: owner) {
+            try await maker.claim(cid, pin, by: call.token, owner: owner, source: source)
+        }
         guard let claim = try await driver.read({ $0.claim(result.claim) }) else {
             throw CommandRefused(refusal: .catalog(.claimChanged))
         }
         return try .json(await document(of: claim))
+    }
+
+    /// The version whose attributes a rollback restores.
+    private func rollbackSource(of call: APICall, root: CID, owner: String?) async throws -> Claim?
+    {
+        guard let item = try call.query().last(where: { $0.name == "rollback" }) else { return nil }
+        let dataset = try await dataset(of: call, requiring: .change)
+        let source = try await version(item.value ?? "", of: dataset, in: .pinned)
+        guard dataset.owner == owner else {
+            throw Problem(.badParameter, "'\(dataset.name)' has another owner; specify owner")
+        }
+        guard source.root == root else {
+            throw Problem(
+                .badParameter,
+                "\(source.reference) has the root \(source.root); specify that as root"
+            )
+        }
+        return source
     }
 
     /// Only an admin learns whether another owner exists.

@@ -1085,6 +1085,7 @@ paths:
       security: [{token: [ingest]}]
       parameters:
         - {name: root, in: query, required: true, description: 'A CID that the token may see', schema: {type: string}}
+        - {name: rollback, in: query, description: 'The number or tag of a version of this dataset with that root. Its attributes are restored too', schema: {type: string}}
         - *message
         - *ifVersion
         - *batch

@@ -121,7 +121,7 @@ struct AddCommand: AsyncParsableCommand {
                 try await service.withClient { client in
                     var context = try makeContext(client, bar)
                     context.onEntry = { _ in }
-                    let target = try await targetDataset(parameters, context)
+                    let target = try await targetDataset(for: inputs, parameters, context)
                     let plan = DryRun(
                         parameters: parameters, client: client, context: context,
                         policy: target.entry?.policy,
@@ -197,7 +197,7 @@ struct AddCommand: AsyncParsableCommand {
     ) async throws -> Bool {
         var context = try makeContext(client, bar)
         context.jobCount = min(jobs, inputs.count)
-        let target = try await targetDataset(parameters, context)
+        let target = try await targetDataset(for: inputs, parameters, context)
         let (uploads, batch) = try await makeUploads(
             inputs, ignoring: rules,
             target.completing(parameters), target, context)
@@ -223,14 +223,16 @@ struct AddCommand: AsyncParsableCommand {
         return isPartial
     }
 
-    private func targetDataset(_ parameters: AddParameters, _ context: UploadContext) async throws
-        -> TargetDataset
-    {
+    private func targetDataset(
+        for inputs: [AddInput], _ parameters: AddParameters, _ context: UploadContext
+    ) async throws -> TargetDataset {
         do {
             let target = try await context.targetDataset(of: parameters.pin)
             if let warning = target.cidOptionsWarning(for: parameters) {
                 Console.shared.warn(warning)
             }
+            try await ReplacementWarning.show(
+                for: inputs, parameters, replacing: target.entry, context.client)
             return target
         } catch ClientError.unreachable where dryRun {
             // The plan reports what it omits without a service.

@@ -16,8 +16,8 @@ struct DatasetCommand: AsyncParsableCommand {
               ingest-cli dataset set photos --keep-last 3 --keep-monthly 12
             """,
         subcommands: [
-            List.self, Show.self, Configure.self, Rename.self, Remove.self, Restore.self, Tag.self,
-            Untag.self, Lock.self, Transfer.self,
+            List.self, Show.self, Configure.self, Rename.self, Remove.self, Restore.self,
+            Rollback.self, Tag.self, Untag.self, Lock.self, Transfer.self,
         ])
 
     struct Configure: AsyncParsableCommand {

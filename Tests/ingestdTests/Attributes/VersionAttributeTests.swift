@@ -143,6 +143,24 @@ struct VersionAttributeTests {
         }
     }
 
+    @Test func aRollbackTakesTheAttributesOfTheVersionThatItNames() async throws {
+        try await InProcessAPI.run { api in
+            try await api.signed("PUT /data")
+            try await api.commit(["a": "first"])
+            let root = try await api.newestVersion(of: "data").pin.root
+            try await api.commit(["b": "b"])
+            try await api.signed("DELETE /data/b")
+            try await api.commit(["a": "second"])
+            try await api.commit(["c": "c"])
+            // The first adds a version, and the second finds that root to be the newest.
+            for (number, note) in [(1, "first"), (3, "second")] {
+                try await api.perform(
+                    .post, "/catalog/data/versions?root=\(root)&rollback=\(number)")
+                #expect(try await api.notes("data/a") == [note])
+            }
+        }
+    }
+
     @Test func aPinTakesAttributesOnlyFromTheVersionThatItNames() async throws {
         try await InProcessAPI.run { api in
             try await api.signed("PUT /data")
