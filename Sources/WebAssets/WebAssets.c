@@ -59,6 +59,24 @@ static const struct {
     {"WebUI/drafts.js", TEXT{
 #embed "WebUI/drafts.js" suffix(, 0)
     }},
+    {"WebUI/editing/destination.js", TEXT{
+#embed "WebUI/editing/destination.js" suffix(, 0)
+    }},
+    {"WebUI/editing/paths.js", TEXT{
+#embed "WebUI/editing/paths.js" suffix(, 0)
+    }},
+    {"WebUI/editing/picker.js", TEXT{
+#embed "WebUI/editing/picker.js" suffix(, 0)
+    }},
+    {"WebUI/editing/redundancy.js", TEXT{
+#embed "WebUI/editing/redundancy.js" suffix(, 0)
+    }},
+    {"WebUI/editing/transfer.js", TEXT{
+#embed "WebUI/editing/transfer.js" suffix(, 0)
+    }},
+    {"WebUI/editing/upload.js", TEXT{
+#embed "WebUI/editing/upload.js" suffix(, 0)
+    }},
     {"WebUI/files.js", TEXT{
 #embed "WebUI/files.js" suffix(, 0)
     }},
@@ -86,9 +104,6 @@ static const struct {
     {"WebUI/peers.js", TEXT{
 #embed "WebUI/peers.js" suffix(, 0)
     }},
-    {"WebUI/picker.js", TEXT{
-#embed "WebUI/picker.js" suffix(, 0)
-    }},
     {"WebUI/pins.js", TEXT{
 #embed "WebUI/pins.js" suffix(, 0)
     }},
@@ -113,14 +128,8 @@ static const struct {
     {"WebUI/snippets.js", TEXT{
 #embed "WebUI/snippets.js" suffix(, 0)
     }},
-    {"WebUI/transfer.js", TEXT{
-#embed "WebUI/transfer.js" suffix(, 0)
-    }},
     {"WebUI/trees.js", TEXT{
 #embed "WebUI/trees.js" suffix(, 0)
-    }},
-    {"WebUI/upload.js", TEXT{
-#embed "WebUI/upload.js" suffix(, 0)
     }},
     {"WebUI/usage.js", TEXT{
 #embed "WebUI/usage.js" suffix(, 0)

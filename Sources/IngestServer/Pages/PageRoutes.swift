@@ -35,9 +35,10 @@ struct PageRoutes: Sendable {
     }
 
     var routes: [Route] {
-        let pages = ["/ui", "/ui/{file}"].map { path in
+        let pages = ["/ui", "/ui/{file}", "/ui/{folder}/{file}"].map { path in
             Route(.get, path, scopes: [], freshness: .local, availability: .always, label: "/ui/") {
-                try respond(to: $0.request, name: $0.argument)
+                let parts = [$0.argument] + $0.subpath.map { String(decoding: $0, as: UTF8.self) }
+                return try respond(to: $0.request, name: parts.joined(separator: "/"))
             }
         }
         let description = Route(

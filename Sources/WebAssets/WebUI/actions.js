@@ -1,10 +1,10 @@
 // The buttons that change a dataset. Each appears only if the token may use it.
-import { catalogPath, get } from "./api.js";
+import { catalogPath, get, request } from "./api.js";
 import { confirmAction, field } from "./dialog.js";
 import { make } from "./dom.js";
 import { bytes, counted, date } from "./format.js";
 import { use } from "./resources.js";
-import { address, datasetFields, isDotSegment, navigate } from "./view.js";
+import { address, datasetFields, isDotSegment, navigate, view } from "./view.js";
 
 /** `{edit, change, remove}`, all undefined until the daemon has responded. */
 export function usePermissions(entry) {
@@ -13,10 +13,15 @@ export function usePermissions(entry) {
   return use(JSON.stringify(["permissions", dataset, owner]), load, { isLive: false }).value ?? {};
 }
 
-const actionButton = (key, text, action) =>
-  make("button", { type: "button", class: "action", "data-key": key, onclick: () => confirmAction(action()) }, text);
+/** @param label For screen readers, if the text does not name the subject. */
+export const actionButton = (key, text, action, label) =>
+  make("button", { type: "button", class: "action", "data-key": key, "aria-label": label, onclick: () => confirmAction(action()) }, text);
 
-const send = (method, path, entry, query) => get(path, { owner: datasetFields(entry).owner, ...query }, { method });
+/** How to undo a change that makes a new version. */
+export const undoText = ({ latest, policy }) =>
+  `You can roll back to version ${latest.version}${policy.retention ? " until the retention rules remove it" : ""}.`;
+
+export const send = (method, path, entry, query) => get(path, { owner: datasetFields(entry).owner, ...query }, { method });
 
 export const commitButton = (entry, draft) => actionButton(`commit ${draft.name}`, "Commit", () => ({
   title: `Commit the draft ${draft.name}`,
@@ -35,7 +40,7 @@ export const discardButton = (entry, draft) => actionButton(`discard ${draft.nam
   title: `Discard the draft ${draft.name}`,
   text: `This deletes ${counted(draft.changes, "uncommitted change")} (${bytes(draft.bytes)}) to ${entry.name}, `
     + "and any that are written meanwhile. It cannot be undone.",
-  button: "Discard", isPermanent: true,
+  button: "Discard", isRisky: true,
   async perform() {
     await send("DELETE", "/drafts", entry, { name: entry.name, draft: draft.name });
   },
@@ -57,7 +62,7 @@ export const lockButton = (entry, { version, locked_until: end }) => actionButto
   text: (end ? `It is locked until ${date(end)}. ` : "")
     + "Until a lock ends, no token can remove the version or lower its redundancy, not even an admin's. A lock cannot be shortened.",
   fields: field("Days from now", "days", { type: "number", required: true, min: 1, step: 1 }),
-  button: "Lock", isPermanent: true,
+  button: "Lock", isRisky: true,
   async perform({ days }) {
     await send("PUT", catalogPath(entry.name, "versions", version, "lock"), entry, { for: `${Number(days)}d` });
   },
@@ -70,5 +75,35 @@ export const restoreButton = (entry, { version }) => actionButton(`restore ${ver
   async perform() {
     await send("POST", catalogPath(entry.name, "versions", version, "restore"), entry);
     navigate(address({ ...datasetFields(entry), version, tab: "versions" }));
+  },
+}));
+
+const contents = ({ files, logical_bytes: size }) => (files == null ? bytes(size) : `${counted(files, "file")}, ${bytes(size)}`);
+
+export const rollbackButton = (entry, { version, pin }) => actionButton(`rollback ${version}`, "Roll back", () => ({
+  title: `Roll back to version ${version}`,
+  text: [
+    `The next version has the files of version ${version} (${contents(pin)}) instead of those of version `
+      + `${entry.latest.version} (${contents(entry.latest.pin)}). ${undoText(entry)}`,
+    entry.drafts && " Uncommitted drafts stay, and override it when they are committed.",
+    pin.health === "unavailable" && make("strong", { class: "alarm" }, ` Some data of version ${version} cannot be read now.`),
+  ],
+  button: "Roll back",
+  async perform() {
+    const query = { root: pin.root, rollback: version, "if-version": entry.latest.version, message: `Roll back to version ${version}` };
+    await send("POST", catalogPath(entry.name, "versions"), entry, query);
+    navigate(address({ ...datasetFields(entry), tab: view.tab === "versions" ? "versions" : "" }));
+  },
+}), `Roll back to version ${version}`);
+
+/** The daemon decides who may, and responds to others as if the upload did not exist. */
+export const abortButton = (upload) => actionButton(`abort ${upload.id}`, "Abort", () => ({
+  title: `Abort the upload ${upload.name ? `to ${upload.name}` : upload.id}`,
+  text: "This releases its space and quota. Its client must then send everything again.",
+  button: "Abort", isRisky: true,
+  async perform() {
+    await request(`/uploads/${upload.id}`, {}, { method: "DELETE" }).catch((error) => {
+      throw error.status === 404 ? new Error("Only its owner or an admin can abort this upload.") : error;
+    });
   },
 }));

@@ -1,4 +1,5 @@
 // The activity page: uploads, imports and repair on all peers, and this peer's fetches and workers.
+import { abortButton } from "./actions.js";
 import { list } from "./api.js";
 import { columnTable } from "./columns.js";
 import { element, link, make, note, renderLoaded, withCode } from "./dom.js";
@@ -30,7 +31,7 @@ const uploadColumns = (peers) => ({
   },
   rate: {
     title: "Rate", isNumber: true, isWrapped: true,
-    content: (upload) => upload.idle ? `Idle since ${date(upload.last_active ?? upload.opened)}`
+    content: (upload) => upload.idle ? [`Idle since ${date(upload.last_active ?? upload.opened)} `, abortButton(upload)]
       : upload.bytes_per_second > 0 && speed(upload.bytes_per_second, upload.seconds_left),
   },
   shards: { title: "Shards", isNumber: true, isOptional: true, content: (upload) => number(upload.shards_sealed) },

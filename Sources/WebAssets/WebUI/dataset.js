@@ -1,5 +1,5 @@
 // The page of a dataset or of a plain pin: its heading, its figures and its tabs.
-import { lockButton, restoreButton, tagButton, usePermissions } from "./actions.js";
+import { lockButton, restoreButton, rollbackButton, tagButton, usePermissions } from "./actions.js";
 import { catalogPath, get } from "./api.js";
 import { showDatasetAudit } from "./audit.js";
 import { showChanges } from "./changes.js";
@@ -93,7 +93,8 @@ function state({ entry, version, pin }) {
 function actions({ entry, version, may }) {
   if (!version) return null;
   if (version.removed_until) return may.change && restoreButton(entry, version);
-  return [may.change && tagButton(entry, version), may.remove && lockButton(entry, version)];
+  const isEarlier = entry.latest && version.version !== entry.latest.version;
+  return [may.edit && isEarlier && rollbackButton(entry, version), may.change && tagButton(entry, version), may.remove && lockButton(entry, version)];
 }
 
 function figures({ entry, version, pin, missing }) {

@@ -9,18 +9,18 @@ export const field = (label, name, attributes) =>
 
 /**
  * @param action.perform Receives the values of the fields by name. It can return a warning, which keeps the dialog open.
- * @param action.isPermanent The action cannot be undone, so its button is red and does not get the focus.
+ * @param action.isRisky The action removes something or cannot be undone, so its button is red and does not get the focus.
  */
-export function confirmAction({ title, text, fields = [], button, isPermanent = false, ...action }) {
+export function confirmAction({ title, text, fields = [], button, isRisky = false, ...action }) {
   perform = action.perform;
   fill("action-title", title);
   fill("action-body", make("p", {}, text), fields);
   fill("action-status");
   fill("action-confirm", button);
   fill("action-cancel", "Cancel");
-  Object.assign(element("action-confirm"), { className: isPermanent ? "primary danger" : "primary", hidden: false });
+  Object.assign(element("action-confirm"), { className: isRisky ? "primary danger" : "primary", hidden: false });
   element("action").showModal();
-  (element("action-body").querySelector("input") ?? element(isPermanent ? "action-cancel" : "action-confirm")).focus();
+  (element("action-body").querySelector("input") ?? element(isRisky ? "action-cancel" : "action-confirm")).focus();
 }
 
 element("action-form").addEventListener("submit", async (event) => {

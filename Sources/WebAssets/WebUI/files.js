@@ -2,6 +2,7 @@
 import { get } from "./api.js";
 import { element, failure, fill, joined, link, loaded, make, note, numberCell, numberHeader, render, table } from "./dom.js";
 import { downloadLink } from "./download.js";
+import { pathButtons } from "./editing/paths.js";
 import { bytes, compareText, counted, decodePath, joinPath, peerName } from "./format.js";
 import { isReadme, showContent } from "./preview.js";
 import { redraw, use } from "./resources.js";
@@ -10,6 +11,8 @@ import { changed, view } from "./view.js";
 
 let listing = { key: null };
 let shownFile = "";
+/** The catalog entry, if the listing shows its newest version and the token may edit it. */
+let editable = null;
 
 const isDirectory = (entry) => entry.type === "directory";
 const selecting = (path, file = "") => changed({ path, file, from: "" });
@@ -19,13 +22,15 @@ export const useLocation = (root, path) =>
   use(`location ${root} ${path}`, (signal) => get(`/pins/${root}/placement?path=${path}`, {}, { signal }), { isLive: false });
 
 /** @param isPlacement Also locate directories, for which the daemon walks the subtree. */
-export function showFiles({ pin, may }, peers, isPlacement = false) {
+export function showFiles({ entry, version, pin, may }, peers, isPlacement = false) {
+  editable = may?.edit && !isPlacement && version.version === entry.latest?.version ? entry : null;
   showTree(pinTree(pin), !isPlacement);
   element("upload-here").hidden = !may?.edit || isPlacement || listing.node?.type === "file";
   showSelection(pin, peers, isPlacement);
 }
 
 export function showDraftFiles(tree) {
+  editable = null;
   showTree(tree, true);
   element("upload-here").hidden = true;
   // A busy draft would otherwise reset the listing with every poll.
@@ -85,11 +90,16 @@ async function loadPage(target) {
   if (hadFocus && document.activeElement === document.body) element("breadcrumbs").lastElementChild.focus();
 }
 
+const hasActions = () => Boolean(editable) && isDirectory(listing.node);
+
 function showListing() {
   const { key, node, entries, next, isLoading, error } = listing;
-  render("files", [key, entries.length, isLoading], () => [
+  render("files", [key, entries.length, isLoading, editable?.latest.version], () => [
     node && table(
-      ["Name", make("th", { scope: "col", class: "optional" }, "Type"), numberHeader("Size"), numberHeader(isDirectory(node) && download(node))],
+      [
+        "Name", make("th", { scope: "col", class: "optional" }, "Type"), numberHeader("Size"), numberHeader(isDirectory(node) && download(node)),
+        ...(hasActions() ? [numberHeader("Actions")] : []),
+      ],
       (isDirectory(node) ? entries : [node])
         .toSorted((a, b) => isDirectory(b) - isDirectory(a) || compareText(a.name, b.name)).map(row)),
     node && isDirectory(node) && entries.length === 0 && note("This directory is empty."),
@@ -121,7 +131,8 @@ function row(entry) {
     numberCell(entry.cid ? bytes(entry.size) : "–"),
     numberCell(entry.error
       ? make("span", { class: "alarm", title: entry.error }, "unreadable")
-      : entry.type !== "symlink" && download(entry)));
+      : entry.type !== "symlink" && download(entry)),
+    hasActions() && numberCell(pathButtons(editable, listing.path, entry)));
 }
 
 function showSelection(pin, peers, isPlacement) {

@@ -12,7 +12,7 @@ import { showPeers, showPreview } from "./peers.js";
 import { showPins } from "./pins.js";
 import { redraw, watchResources } from "./resources.js";
 import { describePeers, useDisks } from "./servers.js";
-import { watchUploads } from "./upload.js";
+import { watchUploads } from "./editing/upload.js";
 import { address, scenario, view, watchView } from "./view.js";
 import { showWhy } from "./why.js";
 

@@ -9,16 +9,17 @@ const DISK_LIMIT = 5;
 
 /** @param id An element in a card of its own. The card is hidden if the token may not read the health report. */
 export function showRepair(id, peers, isShownWhenIdle) {
-  const { shards, repair } = (!view.at && useHealth().value) || {};
+  const { shards, repair, restricted } = (!view.at && useHealth().value) || {};
   const isIdle = !repair && !shards?.under_replicated && !shards?.unavailable && !shards?.misplaced;
   element(id).parentElement.hidden = !shards || (isIdle && !isShownWhenIdle);
   if (!shards) return;
   const disks = peers.flatMap((peer) => peer.disks).filter((disk) => disk.repair_files > 0)
     .sort((a, b) => b.repair_files - a.repair_files);
-  render(id, [shards, repair, disks], () => (isIdle ? note("Nothing needs repair.") : progress(shards, repair, disks)));
+  render(id, [shards, repair, disks], () => (isIdle ? note(restricted ? "None of your datasets needs repair." : "Nothing needs repair.") : progress(shards, repair, disks, restricted)));
 }
 
-function progress({ total, unavailable, under_replicated: degraded, misplaced }, repair, disks) {
+/** @param isRestricted The report has only the shards of the token's datasets, and not the rate. */
+function progress({ total, unavailable, under_replicated: degraded, misplaced }, repair, disks, isRestricted) {
   const complete = total - unavailable - degraded;
   return [
     total > 0 && make("progress", { max: total, value: complete, "aria-label": "Shards with full redundancy" }),
@@ -34,7 +35,7 @@ function progress({ total, unavailable, under_replicated: degraded, misplaced },
     disks.length > 0 && note("Files to rewrite: ", joined(disks.slice(0, DISK_LIMIT).map((disk) =>
       [link(address({ page: "peers", peer: disk.peer }), disk.name, { "data-key": disk.id }), ` (${number(disk.repair_files)})`])),
     disks.length > DISK_LIMIT && `, and ${counted(disks.length - DISK_LIMIT, "more disk")}`),
-    !repair?.bytes_per_second && note("Repair has written nothing recently. It waits for the grace period after a failure, "
+    !isRestricted && !repair?.bytes_per_second && note("Repair has written nothing recently. It waits for the grace period after a failure, "
       + "and needs enough disks with free space. The alerts say what to do."),
   ];
 }

@@ -18,9 +18,9 @@ const COLUMNS = {
   quota: { title: "Quota", isNumber: true, content: (row) => (row.quota_bytes == null ? "–" : bytes(row.quota_bytes)) },
 };
 
-function whatFits({ message, limited_by: limits, bytes_after_rebalance: rebalanced }) {
+function whatFits({ message, limited_by: limits, limited_by_quota: isQuota, bytes_after_rebalance: rebalanced }) {
   const names = limits.slice(0, 4).join(", ") + (limits.length > 4 ? ` and ${limits.length - 4} more` : "");
-  return make("p", {}, make("strong", {}, message), names && ` The space on ${names} limits this.`,
+  return make("p", {}, make("strong", {}, message), isQuota && " Your quota limits this.", names && ` The space on ${names} limits this.`,
     rebalanced && ` After a rebalance, ${bytes(rebalanced)} would fit.`);
 }
 
@@ -30,13 +30,16 @@ export function showUsage(peers) {
     .map((name) => [name, sum((peer) => peer.storage[name])]));
   const { capacity, used, share } = space(storage);
   const free = sum(usableSpace);
-  const usable = useHealth().value?.capacity;
-  render("capacity", [storage, free, usable], () => [
-    usable && whatFits(usable),
-    usageBar(storage),
-    facts({ "Raw capacity": bytes(capacity), "Raw used": `${bytes(used)} (${Math.floor(share * 100)}%)`, "Raw free": bytes(free) }),
+  const { value: report, error } = useHealth();
+  // Raw space can be free although nothing fits, and only an operator can act on it.
+  const showsRaw = Boolean(report) && !report.restricted;
+  render("capacity", [storage, free, report?.capacity, showsRaw, Boolean(error)], () => [
+    report?.capacity ? whatFits(report.capacity) : error && note("What fits is unknown, because the health report is not available."),
+    showsRaw && [
+      usageBar(storage),
+      facts({ "Raw capacity": bytes(capacity), "Raw used": `${bytes(used)} (${Math.floor(share * 100)}%)`, "Raw free": bytes(free) }),
+    ],
   ]);
-  // A token that is restricted to datasets may not list them.
   const owners = use("usage", () => list("/usage")).value ?? [];
   element("owners").hidden = owners.length === 0;
   render("owners", owners, () => [

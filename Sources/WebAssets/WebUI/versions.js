@@ -1,5 +1,5 @@
 // The versions and tags of a dataset.
-import { restoreButton } from "./actions.js";
+import { restoreButton, rollbackButton } from "./actions.js";
 import { catalogPath, getPage } from "./api.js";
 import { columnTable, pageLinks, pinColumns } from "./columns.js";
 import { empty, link, make, renderLoaded, tag } from "./dom.js";
@@ -61,5 +61,9 @@ function columnsFor(entry, may) {
     content: (row) => link(sibling({ version: row.version, tab: "changes" }), "Changes",
       { "data-key": `changes ${row.version}`, "aria-label": `Changes in version ${row.version}` }),
   };
-  return { version, size, unique, files, health, added, changes };
+  const rollback = {
+    title: "Actions", isNumber: true, isOptional: true,
+    content: (row) => row.version !== entry.latest?.version && rollbackButton(entry, row),
+  };
+  return { version, size, unique, files, health, added, changes, ...(may.edit && entry.versions > 1 && { rollback }) };
 }

@@ -230,7 +230,8 @@ def a_dropped_folder_is_uploaded_browsed_and_downloaded(bench):
         expect_value(lambda: page.texts('#files .path a'), [str(number) for number in range(230)])
         with tarfile.open(fileobj=io.BytesIO(page.download('#files th a', downloads / 'many.tar'))) as archive:
             expect(sum(member.isfile() for member in archive) == 230, 'the tar has %s', archive.getnames())
-        page.expect_no_complaints()
+        # The form looks up whether the dataset exists.
+        page.expect_no_complaints('/catalog/')
 
 
 @mark('full')
@@ -266,7 +267,7 @@ def a_browser_upload_reports_errors_cancels_and_resumes(bench):
         page.expect_text('#upload-status', 'Retrying')
         daemon.start(daemon.api.url.removeprefix('http://'))
         page.expect_text('#upload-status', 'Stored as')
-        daemon.expect_reads('small', small.read_bytes())
+        daemon.expect_reads('small/small', small.read_bytes())
 
 
 @mark('full')

@@ -1,5 +1,5 @@
 // Collects files from drag and drop and from the file dialogs.
-import { element } from "./dom.js";
+import { element } from "../dom.js";
 
 /** @param onPick Receives a promise of `{path, file}` entries; a directory has no file. */
 export function watchPickers(onPick) {

@@ -1,5 +1,5 @@
 // Sends files as one resumable multipart upload (RFC 0009). The browser streams them from disk.
-import { APIError, authorization, get, request, url } from "./api.js";
+import { APIError, authorization, get, request, url } from "../api.js";
 
 const LARGEST_REQUEST = 64 << 20;
 const SMALLEST_REQUEST = 256 << 10;
