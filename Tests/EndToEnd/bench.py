@@ -22,6 +22,8 @@ class Bench:
         self.note = ''
         # Closed after the check.
         self.resources = contextlib.ExitStack()
+        # What gives the manual's examples a team's token: variables of a shell, and options of `tokens add`.
+        self.shell_environment, self.token_options = {}, ''
         self._daemons = []
 
     def scaled(self, complete, *, reduced):

@@ -61,7 +61,7 @@ class Shell:
             **{name: value for name, value in os.environ.items() if not name.startswith('INGEST')},
             'PATH': f'{programs}:{os.environ["PATH"]}', 'INGESTD_BIN': str(programs),
             'TMPDIR': str(bench.directory), 'XDG_STATE_HOME': str(bench.directory),
-            'XDG_CACHE_HOME': str(bench.directory / 'cache'), 'LC_ALL': 'C.UTF-8'}
+            'XDG_CACHE_HOME': str(bench.directory / 'cache'), 'LC_ALL': 'C.UTF-8', **bench.shell_environment}
         if daemon:
             self._environment['INGEST_API'] = daemon.api.url
 
@@ -69,6 +69,8 @@ class Shell:
         """Returns the standard output. Fails the check if a command fails."""
         if api := self._environment.get('INGEST_API'):
             script = script.replace('http://127.0.0.1:9094', api)
+        if 'ADMIN_TOKEN_FILE' in self._environment:
+            script = re.sub(r'(?m)^(?=.*#.*needs an admin$)', 'INGEST_TOKEN_FILE=$ADMIN_TOKEN_FILE ', script)
         result = subprocess.run(
             [*interpreter, '-c', script], cwd=self.directory, env=self._environment, capture_output=True, text=True)
         expect(result.returncode == 0, '%s\nexited with status %d:\n%s%s',

@@ -55,7 +55,8 @@ class SecureService:
             export AWS_EC2_METADATA_DISABLED=true AWS_CONFIG_FILE={os.devnull} AWS_SHARED_CREDENTIALS_FILE={os.devnull}
             export RCLONE_CONFIG={os.devnull} NO_PROXY=127.0.0.1 no_proxy=127.0.0.1 INGEST_TOKEN_FILE={token}
         '''
-        self.run(f'ingest-cli tokens add read,ingest --name lab --token-file {data}/admin.token > {token}')
+        self.run(f'ingest-cli tokens add read,ingest --name lab {bench.token_options} '
+                 f'--token-file {data}/admin.token > {token}')
         self._setup += self.run('ingest-cli s3 credentials')
         self.endpoint = json.loads(self.run('ingest-cli s3 credentials --enc json'))['endpoint']
         expect(self.endpoint.startswith('https://127.0.0.1:'), 'the endpoint is %s', self.endpoint)

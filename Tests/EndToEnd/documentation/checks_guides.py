@@ -88,6 +88,17 @@ def only_the_last_checkpoints_are_kept(bench):
 
 
 @mark('ci')
+def the_daily_questions_are_answered(bench):
+    with bench.daemon() as daemon:
+        shell = Shell(bench, daemon)
+        shell.write_sample_files()
+        shell.run('ingest-cli add --name photos dataset; ingest-cli get photos -o copy; echo changed > copy/notes.txt')
+        output = shell.run(commands('docs/guides/every-day.md'))
+        expect('nothing is wrong' in output and 'notes.txt' in output, 'unexpected output:\n%s', output)
+        shell.run('diff -r dataset copy')
+
+
+@mark('ci')
 def a_personal_token_is_audited_and_revoked_without_its_team(bench):
     service = SecureService(bench)
     as_admin = f'export INGEST_TOKEN_FILE={service.daemon.directory}/admin.token\n'
@@ -104,4 +115,4 @@ def a_personal_token_is_audited_and_revoked_without_its_team(bench):
 CHECKS = [
     a_version_is_copied_to_another_bucket, a_version_is_written_as_a_tape_archive_and_read_back,
     every_version_and_plain_pin_is_exported, a_version_is_mounted, only_the_last_checkpoints_are_kept,
-    a_personal_token_is_audited_and_revoked_without_its_team]
+    the_daily_questions_are_answered, a_personal_token_is_audited_and_revoked_without_its_team]
