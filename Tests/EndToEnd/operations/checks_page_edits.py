@@ -28,7 +28,8 @@ def team_page(bench):
     with bench.daemon('--token-file', str(tokens), environment={'INGESTD_STORAGE_DISKS': disks},
                       headers=[('Authorization', 'Bearer ' + ADMIN)]) as daemon, open_browser(bench) as page:
         lab, other = (
-            daemon.make_api('127.0.0.1', daemon.api.port, [('Authorization', 'Bearer ' + token)]) for token in (LAB, OTHER))
+            daemon.make_api('127.0.0.1', daemon.api.port, [('Authorization', 'Bearer ' + token)])
+            for token in (LAB, OTHER))
         add_version(lab, 'lab-data', FILES, replication_min=2, replication_max=2)
         page.open(daemon.api.url + '/ui/')
         page.expect_text('#summary', 'Sign in')
@@ -54,7 +55,8 @@ def files_of(api, reference, folder=''):
     for entry in api.get_json(f'/entries/{reference}/{folder}')['entries']:
         path = folder + entry['segment']
         if entry['type'] == 'directory':
-            files |= {f'{entry["name"]}/{name}': content for name, content in files_of(api, reference, path + '/').items()}
+            below = files_of(api, reference, path + '/')
+            files |= {f'{entry["name"]}/{name}': content for name, content in below.items()}
         else:
             files[entry['name']] = api.get(f'/ipfs/{reference}/{path}').body
     return files
@@ -199,7 +201,8 @@ def a_refusal_names_an_idle_upload_that_the_page_aborts(bench):
     with team_page(bench) as (page, api, _):
         location = api.request('POST', '/uploads?name=lab-stopped&shard-size=1MiB').headers['location']
         headers = [('Upload-Offset', '0'), ('Upload-Complete', '?0'), ('Content-Type', 'application/partial-upload')]
-        expect(api.request('PATCH', location, headers, body=random_bytes('stopped', 5 * MIB)).status == 204, 'cannot send')
+        answer = api.request('PATCH', location, headers, body=random_bytes('stopped', 5 * MIB))
+        expect(answer.status == 204, 'cannot send: %s', answer)
         # A request that fails makes the upload idle within seconds.
         api.request('PATCH', location, headers, body=b'at a wrong offset')
         expect_value(lambda: [upload.get('idle') for upload in api.get_lines('/uploads')], [True])
