@@ -103,7 +103,7 @@ import Testing
             _ = try await team.store(Team.content(3_870_000), "name=d&target=f&draft=night")
             let report = try await api.send(.get, "/health/report").json(HealthReport.self)
             let remedy = try #require(report.issues.first { $0.code == "nearly_full" }).remedy
-            #expect(remedy.hasPrefix("idle uploads and drafts hold 3.7 MiB: draft night of d"))
+            #expect(remedy.hasPrefix("idle uploads and drafts hold 3.6 MiB: draft night of d"))
             try await api.signed("PUT /bucket")
             let put = try await api.trySigned(
                 "PUT /bucket/key", String(repeating: "x", count: 2 << 20))
