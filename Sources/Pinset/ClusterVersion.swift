@@ -15,6 +15,7 @@ extension Command {
         case .activateVersion(let version, _): max(2, version)
         case .forgetPeer(_, _, acceptingWeaker: true), .disk(.remove(_, _, acceptingWeaker: true)):
             9
+        case .addToken(let token) where !token.readDatasets.isEmpty: 9
         case .lease(.releaseShards): 8
         case .lease(.join(_, let options, _)): max(7, options.request?.requiredVersion ?? 7)
         case .lease(.open(_, let options, _)): max(6, options.request?.requiredVersion ?? 6)

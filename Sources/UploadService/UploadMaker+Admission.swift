@@ -36,6 +36,13 @@ extension UploadMaker {
             .admit(byteCount: byteCount, destination.options)
     }
 
+    /// - Throws: Unless the token's restriction admits writes to the name.
+    package static func checkRestriction(of token: TokenRecord?, name: String) throws {
+        guard let token, !token.admits(name: name) else { return }
+        throw token.onlyReads(name: name)
+            ? UploadServiceError.nameIsReadOnly(name) : UploadServiceError.nameNotAdmitted(name)
+    }
+
     /// Whether a token may continue or abort an upload.
     ///
     /// An upload reads stored blocks with the rights of its author. A restricted token therefore
@@ -47,7 +54,7 @@ extension UploadMaker {
         guard let options, token.admits(name: options.name), let author = options.request?.author
         else { return false }
         if author == token.id { return true }
-        return try await owners.token(for: options)?.datasets == token.datasets
+        return try await owners.token(for: options)?.hasRestriction(of: token) == true
     }
 
     /// - Throws: When an owner has its share of the open uploads.

@@ -120,6 +120,7 @@ extension UploadMaker {
     )
         async throws
     {
+        try Self.checkRestriction(of: token, name: claim.options.name)
         let change = try change(try await beginChange())
         let mayRemove = token?.mayRemove(name: claim.options.name, owner: claim.owner) ?? true
         try await owners.withinQuotas(requestedBy: PinCaller(token)) {

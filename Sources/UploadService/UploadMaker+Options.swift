@@ -18,9 +18,7 @@ extension UploadMaker {
         isHypothetical: Bool = false
     ) async throws -> UploadOptions {
         let pin = parameters.pin
-        guard token?.admits(name: pin.name) != false else {
-            throw UploadServiceError.nameNotAdmitted(pin.name)
-        }
+        try Self.checkRestriction(of: token, name: pin.name)
         if let item = pin.version.itemsThatNeedADataset.first {
             try await peer.versions.require(version: 3, for: "the parameter \(item.name)")
         } else if token?.isRestricted == true {

@@ -12,6 +12,7 @@ struct TokensCommand: AsyncParsableCommand {
             Examples:
               ingest-cli tokens add read,ingest --name lab --expire-in 90d > lab.token
               ingest-cli tokens add read,manage --name lab --label alice > alice.token
+              ingest-cli tokens add read,ingest --name ml --dataset 'ml-*' --read-dataset 'lab-*' > ml.token
               ingest-cli tokens add read --name guest --dataset 'public/*' > guest.token
               ingest-cli tokens rotate lab --overlap 1h --expire-in 90d > lab.token.new
               ingest-cli tokens rm lab
@@ -44,7 +45,7 @@ struct TokensCommand: AsyncParsableCommand {
                     token.id, token.name, token.scopes.joined(separator: ","),
                     token.expireAt?.description ?? "-",
                     token.quotaBytes.map { ByteCountText.text(Int(clamping: $0)) } ?? "-",
-                    token.owner ?? token.id, token.datasets?.joined(separator: " ") ?? "*",
+                    token.owner ?? token.id, token.patternText,
                     token.label ?? "-",
                     (token.usedBytes ?? token.quotaUsedBytes).map {
                         ByteCountText.text(Int(clamping: $0))
@@ -84,6 +85,12 @@ struct TokensCommand: AsyncParsableCommand {
 
         @Option(
             help: ArgumentHelp(
+                "Like --dataset, but the token can only read these datasets. Repeatable.",
+                valueName: "pattern"))
+        var readDataset: [String] = []
+
+        @Option(
+            help: ArgumentHelp(
                 "For the import scope, a URL prefix that the token may import from. Repeatable.",
                 valueName: "prefix"))
         var source: [String] = []
@@ -98,6 +105,7 @@ struct TokensCommand: AsyncParsableCommand {
             ].compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
             let patterns =
                 dataset.map { QueryItem(name: "dataset", value: $0) }
+                + readDataset.map { QueryItem(name: "read-dataset", value: $0) }
                 + source.map { QueryItem(name: "source", value: $0) }
             let made = try await service.withClient { try await $0.addToken(query + patterns) }
             try printSecret(of: made, isJSON: service.isJSON)
@@ -107,8 +115,10 @@ struct TokensCommand: AsyncParsableCommand {
                         + "the owner had no valid token left; to keep it, add a token with --quota "
                         + "\(lifted)")
             }
-            dataset.compactMap { TokenParameters.warning(forPattern: $0, option: "--dataset") }
-                .forEach(Console.shared.warn)
+            for (option, given) in [("--dataset", dataset), ("--read-dataset", readDataset)] {
+                given.compactMap { TokenParameters.warning(forPattern: $0, option: option) }
+                    .forEach(Console.shared.warn)
+            }
         }
     }
 
@@ -166,5 +176,13 @@ struct TokensCommand: AsyncParsableCommand {
     private static func printSecret(of token: TokenDocument, isJSON: Bool) throws {
         try Console.shared.printLine(
             isJSON ? JSONBody.encode(token) : Array((token.token ?? "").utf8))
+    }
+}
+
+extension TokenDocument {
+    /// Such as `ml-* lab-*(read)`.
+    fileprivate var patternText: String {
+        guard let datasets else { return "*" }
+        return (datasets + (readDatasets ?? []).map { "\($0)(read)" }).joined(separator: " ")
     }
 }

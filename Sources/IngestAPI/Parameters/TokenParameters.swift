@@ -9,17 +9,20 @@ package struct TokenParameters: Equatable, Sendable {
     package let quota: Int?
     /// Patterns of the dataset names that the token is restricted to.
     package let datasets: [String]
+    /// Patterns of further dataset names, which the token can only read.
+    package let readDatasets: [String]
     /// The URL prefixes that the token may import from.
     package let sources: [String]
 
     private static let sourceLimit = 64
-    private static let names = [
-        "name", "label", "scopes", "expire-at", "expire-in", "quota", "dataset", "source",
-    ]
+    private static let repeatable = ["dataset", "read-dataset", "source"]
+    private static let names =
+        ["name", "label", "scopes", "expire-at", "expire-in", "quota"] + repeatable
 
     package init(parsing items: [QueryItem], now: WallTime) throws(ParameterError) {
         datasets = try items.filter { $0.name == "dataset" }.map(Self.pattern)
-        var reader = try ParameterReader(items.filter { !["dataset", "source"].contains($0.name) })
+        readDatasets = try items.filter { $0.name == "read-dataset" }.map(Self.pattern)
+        var reader = try ParameterReader(items.filter { !Self.repeatable.contains($0.name) })
         name = try PinParameters.name(&reader)
         label = try reader.text("label") ?? ""
         guard label.utf8.count <= 255, label.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7F }) else {
@@ -28,6 +31,10 @@ package struct TokenParameters: Equatable, Sendable {
                 expected: "at most 255 bytes without control characters")
         }
         scopes = try reader.list("scopes")
+        guard readDatasets.isEmpty || scopes.contains("read") else {
+            throw .contradiction(
+                "read-dataset", "these scopes", advice: "a read-only pattern needs the scope read")
+        }
         expireAt = try Expiry(&reader, now: now)?.end(ofBeginning: now)
         quota = try reader.size("quota", in: 0...Int.max)
         sources = try Self.sources(

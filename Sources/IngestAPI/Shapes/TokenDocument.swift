@@ -20,8 +20,11 @@ package struct TokenDocument: Equatable, Sendable, Codable {
     package var removedBytes: UInt64?
     /// The owner's ID. Releases up to 0.2.0 omit it.
     package var owner: String?
-    /// The patterns of the dataset names that the token is restricted to; nil for no restriction.
+    /// The patterns of the dataset names that the token is restricted to; nil for no restriction,
+    /// and empty if it has only `readDatasets`.
     package var datasets: [String]?
+    /// The patterns of further dataset names, which the token can only read.
+    package var readDatasets: [String]?
     /// The URL prefixes that the token may import from.
     package var sources: [String]?
     /// The token itself, in the answer of `POST /tokens` alone: nobody can tell it again.
@@ -29,6 +32,7 @@ package struct TokenDocument: Equatable, Sendable, Codable {
 
     private enum CodingKeys: String, CodingKey {
         case id, name, label, scopes, token, owner, datasets, sources
+        case readDatasets = "read_datasets"
         case expireAt = "expire_at"
         case quotaBytes = "quota_bytes"
         case quotaUsedBytes = "quota_used_bytes"

@@ -4,6 +4,7 @@ import ImportService
 import IngestAPI
 import PeerRuntime
 import Pinset
+import UploadService
 
 /// Starts, shows and cancels imports (RFC 0038).
 struct ImportRoutes: Sendable {
@@ -40,6 +41,7 @@ struct ImportRoutes: Sendable {
         guard call.token?.mayControl(ownedBy: found.owner) != false else {
             throw Problem(.forbidden, "the import belongs to another owner; use an admin token")
         }
+        try UploadMaker.checkRestriction(of: call.token, name: found.dataset)
         try await imports.cancel(found.id)
         return try .json(await document(of: found.id, for: call.token))
     }

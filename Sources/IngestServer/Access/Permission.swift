@@ -19,7 +19,9 @@ enum Permission: Sendable {
         guard let token, !isGranted(to: token, name: name, owner: owner) else { return }
         let subject = name.isEmpty ? "a pin without a name" : "the dataset '\(name)'"
         let reason =
-            if !token.admits(name: name) {
+            if token.onlyReads(name: name) {
+                "the token can only read it"
+            } else if !token.admits(name: name) {
                 "the token is restricted to other datasets"
             } else if owner != token.owner {
                 "it belongs to another owner; use that owner's token or an admin token"

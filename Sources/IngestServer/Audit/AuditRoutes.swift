@@ -43,7 +43,7 @@ struct AuditRoutes: Sendable {
         var owners = parameters.owner.map(state.ownerIDs(matching:))
         if let token, !token.isAdmin {
             owners = (owners ?? [token.owner]).intersection([token.owner])
-            query.patterns = token.datasets
+            query.patterns = token.patterns
         }
         query.owners = owners?.sorted().flatMap(state.recordedIDs(ofOwner:))
         query.datasetName = parameters.dataset

@@ -84,6 +84,7 @@ struct FetchRoutes: Sendable {
         guard call.token?.mayControl(ownedBy: found.owner) != false else {
             throw Problem(.forbidden, "only the requester or an admin can cancel a fetch")
         }
+        try UploadMaker.checkRestriction(of: call.token, name: found.pin.name)
         let result = try await fetcher.cancel(found.id) ?? found
         return try .json(result.document)
     }

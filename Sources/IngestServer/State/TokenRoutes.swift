@@ -59,6 +59,9 @@ struct TokenRoutes: Sendable {
         if !parameters.datasets.isEmpty {
             try await versions.require(version: 3, for: "a token that is restricted to datasets")
         }
+        if !parameters.readDatasets.isEmpty {
+            try await versions.require(version: 9, for: "a token with read-only patterns")
+        }
         if !parameters.label.isEmpty {
             try await versions.require(version: 4, for: "a token label")
         }
@@ -68,6 +71,7 @@ struct TokenRoutes: Sendable {
             end: parameters.expireAt.map { LogTime($0) }, quotaByteCount: parameters.quota)
         token.label = parameters.label
         token.datasets = parameters.datasets.map(NamePattern.init)
+        token.readDatasets = parameters.readDatasets.map(NamePattern.init)
         token.sources = parameters.sources
         let quota = try await driver.read { $0.owner(named: parameters.name)?.quotaByteCount }
         try await driver.perform(.addToken(token))
@@ -96,6 +100,7 @@ struct TokenRoutes: Sendable {
         let secret = Self.makeSecret()
         var successor = TokenRecord(secret, name: old.name, scopes: old.scopes, end: end)
         successor.datasets = old.datasets
+        successor.readDatasets = old.readDatasets
         successor.label = old.label
         successor.sources = old.sources
         try await driver.perform(
@@ -171,6 +176,7 @@ struct TokenRoutes: Sendable {
         if document.quotaBytes != nil { document.quotaUsedBytes = document.usedBytes }
         if !token.label.isEmpty { document.label = token.label }
         if token.isRestricted { document.datasets = token.datasets.map(\.text) }
+        if !token.readDatasets.isEmpty { document.readDatasets = token.readDatasets.map(\.text) }
         if !token.sources.isEmpty { document.sources = token.sources }
         return document
     }

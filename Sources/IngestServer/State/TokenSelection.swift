@@ -32,7 +32,7 @@ struct TokenSelection {
 
     private static func precedes(_ token: TokenRecord, _ successor: TokenRecord) -> Bool {
         token.owner == successor.owner && token.scopes == successor.scopes
-            && token.datasets == successor.datasets && token.sources == successor.sources
+            && token.hasRestriction(of: successor) && token.sources == successor.sources
             && end(of: token) < end(of: successor)
     }
 

@@ -1,3 +1,5 @@
+import Multiformats
+
 // The rules for what a token may do with datasets, pins, uploads and fetches.
 
 extension UploadOptions {
@@ -16,19 +18,32 @@ extension TokenRecord {
     package var isAdmin: Bool { scopes.contains(.admin) }
 
     /// Whether the token is limited to datasets with certain names.
-    package var isRestricted: Bool { !datasets.isEmpty }
+    package var isRestricted: Bool { !datasets.isEmpty || !readDatasets.isEmpty }
+
+    /// The names that a restricted token may see.
+    package var patterns: [NamePattern] { datasets + readDatasets }
+
+    package func hasRestriction(of other: TokenRecord) -> Bool {
+        datasets == other.datasets && readDatasets == other.readDatasets
+    }
 
     /// Whether the token may see everything that any owner has stored.
     package var mayListAllPins: Bool { (isAdmin || scopes.contains(.read)) && !isRestricted }
 
-    /// Whether the token's restriction admits a name. It never admits a plain pin.
+    /// Whether the token's restriction admits writes to a name. It never admits a plain pin.
     package func admits(name: String) -> Bool {
         !isRestricted || !name.isEmpty && datasets.contains { $0.matches(name) }
     }
 
+    /// Whether only a read-only pattern matches a name.
+    package func onlyReads(name: String) -> Bool {
+        !name.isEmpty && readDatasets.contains { $0.matches(name) } && !admits(name: name)
+    }
+
     /// Whether the token may see a dataset, or a plain pin if the name is empty.
     package func maySee(name: String, owner: String?) -> Bool {
-        (isAdmin || scopes.contains(.read) || owner == self.owner) && admits(name: name)
+        (isAdmin || scopes.contains(.read) || owner == self.owner)
+            && (admits(name: name) || onlyReads(name: name))
     }
 
     /// Whether the token may see the claim or upload that has these options.
@@ -58,6 +73,15 @@ extension TokenRecord {
 }
 
 extension PinsetState {
+    /// Whether a shard or a fragment belongs to a version or a draft that the token may see.
+    package func maySee(shard cid: CID, with token: TokenRecord) -> Bool {
+        let versions = roots(ofShard: cid).lazy.flatMap { self.claims(on: $0) }
+        if versions.contains(where: { token.maySee($0.options) }) { return true }
+        return drafts(withLayerIn: Set(uses(of: cid).map(\.upload))).contains { draft in
+            dataset(draft.dataset).map { token.maySee(name: $0.name, owner: $0.owner) } ?? false
+        }
+    }
+
     /// The open uploads of clients that satisfy a condition, in no particular order.
     package func clientUploads(where isIncluded: (UploadOptions) -> Bool) -> [UploadRecord] {
         openUploads.compactMap { id in

@@ -25,8 +25,11 @@ package struct TokenRecord: Equatable, Sendable {
     package internal(set) var removedAt: LogTime?
     /// Bytes of what may be stored with it; `nil` for no limit.
     package var quotaByteCount: Int?
-    /// Restricts the token to datasets whose names match one of these; empty for no restriction.
+    /// The names of the datasets to which its scopes apply. Without any pattern here or in
+    /// `readDatasets`, they apply to all.
     package var datasets: [NamePattern] = []
+    /// The names of further datasets, which it can only read. Needs cluster version 9.
+    package var readDatasets: [NamePattern] = []
     /// The URL prefixes that it may import from. An admin needs none. Needs cluster version 4.
     package var sources: [String] = []
     /// The ID of the owner of what the token creates. Derived from the owners, not saved.
@@ -71,7 +74,7 @@ package struct TokenRecord: Equatable, Sendable {
 
     fileprivate func checkRestriction() throws(Refusal) {
         if isRestricted, isAdmin { throw .catalog(.restrictedAdmin) }
-        let byteCount = datasets.reduce(0) { $0 + $1.text.utf8.count + 1 }
+        let byteCount = patterns.reduce(0) { $0 + $1.text.utf8.count + 1 }
         guard byteCount <= NamePattern.byteLimit else {
             throw .catalog(
                 .tooLong(

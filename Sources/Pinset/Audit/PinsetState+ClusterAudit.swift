@@ -54,6 +54,7 @@ extension PinsetState {
         if old == nil {
             details.put("scopes", list: new.scopes.map(\.rawValue).sorted())
             details.put("datasets", list: new.datasets.map(\.text))
+            details.put("read_datasets", list: new.readDatasets.map(\.text))
             details.put("sources", list: new.sources)
             details.put("quota", new.quotaByteCount)
         }

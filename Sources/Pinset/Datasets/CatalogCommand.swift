@@ -65,6 +65,7 @@ package enum CatalogCommand: Equatable, Sendable {
         switch self {
         case .claimRoot(_, let options, _), .openAndReserve(_, let options, _):
             max(options.compresses ? 4 : 3, options.request?.requiredVersion ?? 3)
+        case .rotateToken(_, let successor, _) where !successor.readDatasets.isEmpty: 9
         case .redate, .mergeAttributes, .importing(.throttled): 6
         case .changeDataset(_, let change) where change.compresses != nil: 4
         case .sealLastShard, .claimVersion, .setAttributes, .amendAttributes: 4

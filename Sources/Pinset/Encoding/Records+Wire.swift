@@ -77,6 +77,7 @@ extension TokenRecord {
         fields.put("removed", optional: removedAt)
         fields.put("quota", optional: quotaByteCount)
         fields.put("datasets", nonEmpty: datasets.map(\.text))
+        fields.put("readDatasets", nonEmpty: readDatasets.map(\.text))
         fields.put("label", nonEmpty: label)
         fields.put("sources", nonEmpty: sources)
     }
@@ -97,6 +98,7 @@ extension TokenRecord {
             digest: digest, name: name, scopes: scopes, end: end, removedAt: removedAt,
             quotaByteCount: quota)
         datasets = (try fields.takeOptional("datasets") ?? [String]()).map(NamePattern.init)
+        readDatasets = (try fields.takeOptional("readDatasets") ?? [String]()).map(NamePattern.init)
         label = try fields.takeOptional("label") ?? ""
         sources = try fields.takeOptional("sources") ?? []
     }

@@ -77,6 +77,7 @@ final class BucketStore: Sendable {
             throw S3Error(
                 .accessDenied, "the bucket '\(name)' is a fixed version, which is read-only")
         }
+        try UploadMaker.checkRestriction(of: token, name: dataset.name)
         guard token?.mayChange(name: dataset.name, owner: dataset.owner) != false else {
             throw S3Error(.accessDenied, "the bucket '\(name)' belongs to another owner")
         }

@@ -73,6 +73,8 @@ extension S3Call {
             }
             _ = try await writableBucket()
             tags = TagSet()
+        case .current(let dataset, _) where token?.onlyReads(name: dataset.name) == true:
+            throw S3Error(.accessDenied, "the token can only read the bucket '\(name)'")
         // An admin could write to another owner's bucket, but must not take it for a new one.
         case .current(let dataset, _)
         where token?.mayChange(name: name, owner: dataset.owner) != false

@@ -33,6 +33,7 @@ package enum UploadServiceError: CodedError, Equatable {
     case unexpectedRoot(CID, expected: CID)
     case pinnedLonger(CID, until: WallTime?)
     case nameNotAdmitted(String)
+    case nameIsReadOnly(String)
     case inheritedPolicyUnmet(dataset: String, found: Int, required: Int)
 
     package var errorCode: ErrorCode {
@@ -41,7 +42,7 @@ package enum UploadServiceError: CodedError, Equatable {
         case .readOnly: .readOnly
         case .erasureUnavailable: .erasureUnavailable
         case .pinnedLonger: .pinnedLonger
-        case .nameNotAdmitted: .forbidden
+        case .nameNotAdmitted, .nameIsReadOnly: .forbidden
         case .inheritedPolicyUnmet: .tooFewPeers
         case .tooManyOpen, .tooManyInProgress, .openShareExceeded, .slotShareExceeded:
             .tooManyUploads
@@ -86,6 +87,9 @@ package enum UploadServiceError: CodedError, Equatable {
                 + (name.isEmpty
                     ? "so it cannot pin without a name" : "and '\(name)' is not among them")
                 + "; specify a name that matches its patterns, or use another token"
+        case .nameIsReadOnly(let name):
+            "this token can only read the dataset '\(name)'; write to another dataset, or use "
+                + "another token"
         case .inheritedPolicyUnmet(let dataset, let found, let required):
             "with the policy of dataset '\(dataset)' this version needs \(required) peers, but can "
                 + "use only \(found); add peers, specify the redundancy and allocations, or change "

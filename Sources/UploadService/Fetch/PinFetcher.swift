@@ -157,6 +157,7 @@ package actor PinFetcher {
     package func jobs(for root: CID, controlledBy token: TokenRecord?) async throws -> [FetchJob] {
         let visible = try await jobs().filter {
             $0.root.asV1 == root.asV1 && $0.isVisible(to: token)
+                && token?.admits(name: $0.pin.name) != false
         }
         let own = visible.filter { $0.owner == token?.owner }
         guard token?.isAdmin != false else { return own }

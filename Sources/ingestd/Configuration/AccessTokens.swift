@@ -3,7 +3,7 @@ import Pinset
 
 /// The tokens of a file, which is read again when it changes: whoever is not in it any more is refused at once.
 ///
-/// Each line has a token, followed by optional scopes, an expiry, `owner=`, `dataset=` and `quota=`.
+/// Each line has a token, followed by optional scopes, an expiry and options such as `owner=`.
 struct AccessTokens: Sendable {
     private static let ownerNameByteLimit = 255
 
@@ -22,9 +22,11 @@ struct AccessTokens: Sendable {
 
     static func warnings(about tokens: [TokenRecord]) -> [String] {
         tokens.flatMap { token in
-            token.datasets
-                .compactMap { TokenParameters.warning(forPattern: $0.text, option: "dataset=") }
-                .map { "token \(token.id): \($0)" }
+            [("dataset=", token.datasets), ("read-dataset=", token.readDatasets)].flatMap {
+                option, patterns in
+                patterns.compactMap { TokenParameters.warning(forPattern: $0.text, option: option) }
+            }
+            .map { "token \(token.id): \($0)" }
         }
     }
 
@@ -80,6 +82,7 @@ struct AccessTokens: Sendable {
         var words = options
         let owners = take("owner=", from: &words)
         let patterns = take("dataset=", from: &words)
+        let readPatterns = take("read-dataset=", from: &words)
         let sources = take("source=", from: &words)
         var quota: String?
         // The unit may be a word of its own.
@@ -98,7 +101,7 @@ struct AccessTokens: Sendable {
                 expected: "a token of at least 16 characters, then optional scopes from "
                     + AccessScope.allCases.map(\.rawValue).joined(separator: ",")
                     + ", an expiry such as 2030-01-31T00:00:00Z, owner=NAME, dataset=PATTERN, "
-                    + "and a quota such as quota=500GiB")
+                    + "read-dataset=PATTERN, and a quota such as quota=500GiB")
         }
         guard owners.isEmpty || !words.isEmpty else {
             throw LineError(expected: "scopes such as read,ingest for a token with owner=")
@@ -112,6 +115,7 @@ struct AccessTokens: Sendable {
             text, name: owners.first ?? "", scopes: Set(scopes), end: end.map { LogTime($0) },
             quotaByteCount: quotaByteCount)
         token.datasets = patterns.map(NamePattern.init)
+        token.readDatasets = readPatterns.map(NamePattern.init)
         do {
             token.sources = try TokenParameters.sources(sources, scopes: names)
         } catch {
@@ -128,10 +132,13 @@ struct AccessTokens: Sendable {
     }
 
     private static func checkRestriction(of token: TokenRecord) throws(LineError) {
+        guard token.readDatasets.isEmpty || token.scopes.contains(.read) else {
+            throw LineError(expected: "the scope read for a token with read-dataset=")
+        }
         guard !token.isRestricted || !token.isAdmin else {
             throw LineError(expected: "scopes other than admin for a token with dataset=")
         }
-        let sizes = token.datasets.map(\.text.utf8.count)
+        let sizes = token.patterns.map(\.text.utf8.count)
         guard !sizes.contains(0), sizes.reduce(sizes.count, +) <= NamePattern.byteLimit else {
             throw LineError(
                 expected: "a pattern after each dataset=, and at most \(NamePattern.byteLimit) "
