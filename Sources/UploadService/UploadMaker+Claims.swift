@@ -126,8 +126,8 @@ extension UploadMaker {
         try await owners.withinQuotas(requestedBy: PinCaller(token)) {
             $0.charges(ofUpdating: [claim], with: change)
         } perform: {
-            try await peer.driver.perform(
-                .catalog(.updateClaims([claim.id], change, mayRemove: mayRemove)))
+            try await names.perform(
+                .catalog(.updateClaims([claim.id], change, mayRemove: mayRemove)), with: peer.driver)
         }
         try await peer.recorder.record(claim.root)
     }

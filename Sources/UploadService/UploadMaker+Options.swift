@@ -106,6 +106,7 @@ extension UploadMaker {
         }
         request.isEdit = parameters.target != nil && state.clusterVersion >= 4
         request.refusesWeakerPlacement = refusesWeakerPlacement && state.clusterVersion >= 8
+        request.keepsNamesUnique = !pin.name.isEmpty && names.applies(in: state)
         options.request = request
         options = state.bindingDataset(options)
         if parameters.target?.draft != nil {

@@ -22,6 +22,7 @@ package final class UploadMaker: Sendable {
     package let editor: DatasetEditor
     package let log: Logger
     package let owners: Owners
+    package let names: NameRule
     let journalQuota: JournalQuota
     let slabs: SlabPool
     let defaults: DefaultRedundancy
@@ -31,7 +32,7 @@ package final class UploadMaker: Sendable {
 
     package init(
         peer: CommitEnvironment, client: (any PeerNetwork)?, reader: BlockReader,
-        editor: DatasetEditor, owners: Owners, slabs: SlabPool, defaults: DefaultRedundancy,
+        editor: DatasetEditor, owners: Owners, names: NameRule, slabs: SlabPool, defaults: DefaultRedundancy,
         defaultShardByteLimit: Int, compressesByDefault: Bool, refusesWeakerPlacement: Bool,
         log: Logger
     ) {
@@ -39,6 +40,7 @@ package final class UploadMaker: Sendable {
         self.client = client
         self.editor = editor
         self.owners = owners
+        self.names = names
         self.slabs = slabs
         self.defaults = defaults
         self.defaultShardByteLimit = defaultShardByteLimit

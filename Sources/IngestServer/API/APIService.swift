@@ -39,7 +39,8 @@ package final class APIService: Sendable {
         let maker = UploadMaker(
             peer: peer.commits, client: peer.client, reader: reader,
             editor: DatasetEditor(peer: peer.commits, reader: reader, drafts: drafts),
-            owners: owners, slabs: slabs,
+            owners: owners, names: NameRule(requiresUniqueNames: settings.requiresUniqueNames),
+            slabs: slabs,
             defaults: DefaultRedundancy(
                 replicaCount: settings.defaultReplicas, erasure: settings.defaultErasure),
             defaultShardByteLimit: settings.defaultShardByteLimit,
@@ -66,6 +67,7 @@ package final class APIService: Sendable {
             isClustered: peer.client != nil, defaultReplicas: settings.defaultReplicas,
             defaultErasure: settings.defaultErasure, shardByteCount: settings.defaultShardByteLimit,
             refusesWeakerPlacement: settings.refusesWeakerPlacement, etcd: etcd,
+            requiresUniqueNames: settings.requiresUniqueNames,
             tokenFileFailure: settings.tokenFileFailure,
             repairProgress: { repairer?.progress ?? RepairProgress() })
         let refusals = RefusalDetails(driver: driver, owners: owners, monitor: monitor)
@@ -81,6 +83,7 @@ package final class APIService: Sendable {
         let editor = ClaimEditor(
             driver: driver, clock: peer.clock, versions: peer.versions,
             recorder: peer.reconciler.recorder, facts: peer.reconciler.facts, owners: owners,
+            names: maker.names,
             attributes: maker.editor.drafts.reader.attributes, undoLimit: settings.undoLimit,
             configuredUndoWindow: settings.defaultUndoWindow,
             log: log)

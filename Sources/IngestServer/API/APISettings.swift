@@ -13,6 +13,7 @@ package struct APISettings: Sendable {
     package var defaultShardByteLimit = PinParameters.defaultShardByteLimit
     package var compressesByDefault = false
     package var refusesWeakerPlacement = false
+    package var requiresUniqueNames = false
     /// `nil` disables authentication.
     package var fileTokens: (@Sendable () -> [TokenRecord])?
     /// Why the token file's current contents are not in force.

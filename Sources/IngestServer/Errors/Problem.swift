@@ -233,6 +233,7 @@ extension CatalogRefusal {
         case .tagged: .versionTagged
         case .locked, .holdsLockedData, .drainWeakensLock: .versionLocked
         case .claimChanged, .numberUnavailable, .tagExists, .tooManyTags, .nameTaken: .conflict
+        case .nameOfOtherOwner: .conflict
         case .invalidTag, .needsName, .tooLong, .restrictedAdmin: .badParameter
         case .draftChanged, .draftFull, .hasDraft, .editInProgress: .conflict
         case .datasetGone: .pinNotFound

@@ -25,7 +25,7 @@ struct HealthModel {
         let notes: [[String]] = [
             voterNotes, replicaNotes, placementNotes, recoveryNotes, unknownFileNotes, clockNotes,
             versionNotes, defaultNotes, diskNotes, maintenanceNotes, uploadNotes, importNotes,
-            decompressionNotes, balanceNotes, rotationNotes, encryptionNotes, scrubNotes,
+            decompressionNotes, balanceNotes, rotationNotes, encryptionNotes, scrubNotes, nameNotes,
         ]
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,

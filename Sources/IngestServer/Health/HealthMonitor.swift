@@ -23,6 +23,7 @@ struct HealthMonitor: Sendable {
     private let defaultErasure: ErasureParameters?
     private let shardByteCount: Int
     private let refusesWeakerPlacement: Bool
+    private let requiresUniqueNames: Bool
     private let tokenFileFailure: @Sendable () -> String?
     private let peerProbe: SharedProbe<[PeerID: PeerProbe]>
     private let quorumProbe: SharedProbe<Bool>
@@ -33,7 +34,7 @@ struct HealthMonitor: Sendable {
         localID: PeerID, driver: any ReplicatedState, liveness: LivenessMonitor, clock: LocalClock,
         isClustered: Bool, defaultReplicas: Int, defaultErasure: ErasureParameters?,
         shardByteCount: Int, refusesWeakerPlacement: Bool, etcd: EtcdProbes,
-        tokenFileFailure: @escaping @Sendable () -> String?,
+        requiresUniqueNames: Bool, tokenFileFailure: @escaping @Sendable () -> String?,
         repairProgress: @escaping @Sendable () -> RepairProgress
     ) {
         self.repairProgress = repairProgress
@@ -45,6 +46,7 @@ struct HealthMonitor: Sendable {
         self.defaultErasure = defaultErasure
         self.shardByteCount = shardByteCount
         self.refusesWeakerPlacement = refusesWeakerPlacement
+        self.requiresUniqueNames = requiresUniqueNames
         self.tokenFileFailure = tokenFileFailure
         peerProbe = SharedProbe(
             isSuccess: { $0.values.allSatisfy { $0.failure == nil } },
@@ -194,6 +196,7 @@ struct HealthMonitor: Sendable {
             observed.stalledDecompressionCount = CompactionMachine.stalledDatasetCount(
                 seenBy: id, in: state)
             observed.clusterVersion = state.clusterVersion
+            if requiresUniqueNames { observed.ambiguousNames = state.ambiguousNames }
             observed.isReadOnly = state.modes.contains(.readOnly)
             observed.clusterTimeOffsetMilliseconds =
                 Int64(clamping: state.logTime.millisecondsSinceEpoch)

@@ -77,6 +77,8 @@ struct HealthObservations: Sendable {
     var stalledDecompressionCount = 0
     /// Why the observer cannot apply its token file.
     var tokenFileFailure: String?
+    /// The dataset names that several owners have; `nil` without `cluster.unique-names`.
+    var ambiguousNames: [String]?
     /// Cluster time minus the observer's clock.
     var clusterTimeOffsetMilliseconds: Int64 = 0
     /// A jump of the observer's clock within the last hour; negative if it went backward.

@@ -12,7 +12,19 @@ struct RefusalDetails: Sendable {
     func problem(_ error: any Error, for actor: AuditActor) async -> Problem {
         var problem = await Problem(error).namingDisks(in: driver)
         problem.message = await namingIdleData(in: problem.message, code: problem.code, for: actor)
+        if case .catalog(.nameOfOtherOwner(_, let owner)) = (error as? CommandRefused)?.refusal,
+            await isAdmin(actor)
+        {
+            problem.message +=
+                ". Its owner is '\(owner)': select that with --owner or ?owner=, for example to "
+                + "change the owner with `ingest-cli dataset transfer`"
+        }
         return problem
+    }
+
+    private func isAdmin(_ actor: AuditActor) async -> Bool {
+        // The refusal matters more than the failure to explain it.
+        (try? await owners.token(of: actor))?.isAdmin == true
     }
 
     /// Changes only a refusal for space or quota.

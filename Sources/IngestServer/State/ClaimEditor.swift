@@ -24,6 +24,7 @@ struct ClaimEditor: Sendable {
     let recorder: RootRecorder
     let facts: FactRecorder
     let owners: Owners
+    let names: NameRule
     let attributes: AttributeStore
     /// Applies to tokens with a quota.
     let undoLimit: Duration?
@@ -181,7 +182,7 @@ struct ClaimEditor: Sendable {
     ) async throws {
         try await checkIsWritable()
         try await owners.withinQuotas(requestedBy: caller, adding: charges) {
-            for command in commands { try await driver.perform(command) }
+            for command in commands { try await names.perform(command, with: driver) }
         }
     }
 

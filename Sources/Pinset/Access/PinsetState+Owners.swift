@@ -177,16 +177,18 @@ extension PinsetState {
         transferUploads(of: old, to: new)
     }
 
-    /// A name that none of the owners uses.
+    /// A name that is unused. Before cluster version 9, only the given owners count.
     private func freeName(after name: String, suffix: String, _ owners: String...) -> String {
         var (stem, attempt) = (name.unicodeScalars, 0)
         while String(stem).utf8.count > Self.tokenNameByteLimit - 32 { stem.removeLast() }
         while true {
             let candidate =
                 "\(String(stem)).\(suffix.prefix(8))" + (attempt > 0 ? ".\(attempt)" : "")
-            if owners.allSatisfy({ dataset(named: candidate, owner: $0) == nil }) {
-                return candidate
-            }
+            let isFree =
+                clusterVersion >= 9
+                ? datasets(named: candidate).isEmpty
+                : owners.allSatisfy { dataset(named: candidate, owner: $0) == nil }
+            if isFree { return candidate }
             attempt += 1
         }
     }

@@ -60,11 +60,15 @@ package enum CatalogCommand: Equatable, Sendable {
     case redate(DatasetID, paths: [[UInt8]], at: Reversions.Cause?)
     /// `amendAttributes`, refused unless its basis is still current. Needs cluster version 6.
     case mergeAttributes(ClaimID, AttributeChange)
+    /// Refused if the command would give a dataset a name that another owner has. Needs cluster
+    /// version 9.
+    indirect case keepingNamesUnique(CatalogCommand)
 
     var requiredVersion: Int {
         switch self {
         case .claimRoot(_, let options, _), .openAndReserve(_, let options, _):
             max(options.compresses ? 4 : 3, options.request?.requiredVersion ?? 3)
+        case .keepingNamesUnique: 9
         case .rotateToken(_, let successor, _) where !successor.readDatasets.isEmpty: 9
         case .redate, .mergeAttributes, .importing(.throttled): 6
         case .changeDataset(_, let change) where change.compresses != nil: 4
@@ -92,6 +96,9 @@ extension PinsetState {
                 throw .catalog(.claimChanged)
             }
             try amendAttributes(of: id, change)
+        case .keepingNamesUnique(let inner):
+            try checkNamesStayUnique(after: inner)
+            return try perform(inner)
         case .redate(let id, let paths, let cause): try redate(paths, of: id, at: cause)
         case .updateClaims(let ids, let change, let mayRemove):
             try update(try existingClaims(ids), change, mayRemove: mayRemove)

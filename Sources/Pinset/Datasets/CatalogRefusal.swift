@@ -13,6 +13,8 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
     case unknownTag(String)
     case tooManyTags(reference: String)
     case nameTaken(String)
+    /// `owner` is a name or an ID. The description omits it, because not every token may learn it.
+    case nameOfOtherOwner(String, owner: String)
     /// The request makes sense only for a dataset, but has no name.
     case needsName
     case tooLong(field: String, byteCount: Int, limit: Int)
@@ -71,6 +73,9 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
         case .nameTaken(let name):
             "the owner already has a dataset '\(name)' with live or restorable versions, drafts or "
                 + "multipart uploads; choose another name, or rename or delete that dataset"
+        case .nameOfOtherOwner(let name, _):
+            "another owner has the dataset '\(name)', and cluster.unique-names allows no second one; "
+                + "choose another name, or use a token of that owner"
         case .needsName: "this applies only to a version of a dataset; specify a name"
         case .tooLong(let field, let byteCount, let limit):
             "the \(field) has \(byteCount) bytes, but the limit is \(limit); shorten it"

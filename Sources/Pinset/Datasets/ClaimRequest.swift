@@ -49,11 +49,14 @@ package struct ClaimRequest: Equatable, Sendable {
     package var refusesWeakerPlacement = false
     /// If the write creates `draft`, that draft is temporary. Needs cluster version 9.
     package var isTemporary = false
+    /// The write must not create or restore a dataset under a name that another owner has. Needs
+    /// cluster version 9.
+    package var keepsNamesUnique = false
 
     package init() {}
 
     var requiredVersion: Int {
-        if isTemporary { return 9 }
+        if isTemporary || keepsNamesUnique { return 9 }
         if refusesWeakerPlacement { return 8 }
         if isNewVersion { return 6 }
         return dataset != nil || isRemoval || isEdit || conflictCount != nil || deferred != nil

@@ -45,6 +45,9 @@ extension PinsetState {
         guard dataset != nil || request.dataset == nil else {
             throw .catalog(.datasetGone(options.name))
         }
+        if request.keepsNamesUnique, request.dataset == nil {
+            try checkMayWrite(toName: options.name, owner: options.owner.map(currentOwner))
+        }
         guard let expected = request.expectedVersion else { return }
         let newest = dataset.flatMap { version(.latest, of: $0.id) }?.version?.number ?? 0
         guard newest == expected else {

@@ -71,6 +71,7 @@ extension ClaimRequest: WireValue {
         fields.put("newVersion", flag: isNewVersion)
         fields.put("refusesWeaker", flag: refusesWeakerPlacement)
         fields.put("temporary", flag: isTemporary)
+        fields.put("uniqueNames", flag: keepsNamesUnique)
         return fields.wire
     }
 
@@ -96,6 +97,7 @@ extension ClaimRequest: WireValue {
         setsCompression = try fields.takeOptional("setsCompression") ?? false
         isNewVersion = try fields.takeOptional("newVersion") ?? false
         refusesWeakerPlacement = try fields.takeOptional("refusesWeaker") ?? false
+        keepsNamesUnique = try fields.takeOptional("uniqueNames") ?? false
         isTemporary = try fields.takeOptional("temporary") ?? false
         try fields.finish()
     }

@@ -43,6 +43,7 @@ extension CatalogCommand: WireValue {
             case .redate(let id, let paths, let cause):
                 [40.wire, id.wire, paths.map(WirePath.init).wire, cause?.wire ?? .null]
             case .mergeAttributes(let id, let change): [41.wire, id.wire, change.wire]
+            case .keepingNamesUnique(let command): [50.wire, command.wire]
             }
         return .array(items)
     }
@@ -86,6 +87,7 @@ extension CatalogCommand: WireValue {
                 values.take(), paths: (values.take() as [WirePath]).map(\.bytes),
                 at: values.takeNullable())
         case 41: self = try .mergeAttributes(values.take(), values.take())
+        case 50: self = try .keepingNamesUnique(values.take())
         case 30:
             self = try .lockClaims(
                 values.take(), until: values.take(),
@@ -137,6 +139,7 @@ extension CatalogRefusal: WireValue {
             case .locked(let reference, let end): [30.wire, reference.wire, end.wire]
             case .holdsLockedData(let holder): [31.wire, holder.wire]
             case .drainWeakensLock(let reference): [32.wire, reference.wire]
+            case .nameOfOtherOwner(let name, let owner): [50.wire, name.wire, owner.wire]
             }
         return .array(items)
     }
@@ -173,6 +176,7 @@ extension CatalogRefusal: WireValue {
         case 30: self = try .locked(reference: values.take(), until: values.take())
         case 31: self = try .holdsLockedData(values.take())
         case 32: self = try .drainWeakensLock(reference: values.take())
+        case 50: self = try .nameOfOtherOwner(values.take(), owner: values.take())
         case let number: throw .unknownTag(what: "catalog refusal", tag: UInt64(number.magnitude))
         }
         try values.finish()

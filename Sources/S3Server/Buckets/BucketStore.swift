@@ -137,6 +137,9 @@ final class BucketStore: Sendable {
         if case .catalog(.datasetGone) = (error as? CommandRefused)?.refusal {
             return S3Error(.noSuchBucket, message)
         }
+        if case .catalog(.nameOfOtherOwner) = (error as? CommandRefused)?.refusal {
+            return S3Error(.bucketAlreadyExists, message)
+        }
         let failure = S3Error(S3Error.Code(code), message)
         if [.internalError, .serviceUnavailable].contains(failure.code), code != .readOnly,
             !Task.isCancelled

@@ -99,8 +99,8 @@ extension S3Call {
                 throw S3Error(.accessDenied, "the token is restricted to other datasets")
             }
             try await store.maker.checkRoom()
-            try await store.driver.perform(
-                .catalog(.createDataset(name: name, owner: token?.owner)))
+            try await store.maker.names.perform(
+                .catalog(.createDataset(name: name, owner: token?.owner)), with: store.driver)
             // An empty dataset has no root record.
             await store.maker.peer.facts.record()
         }

@@ -12,6 +12,7 @@ extension APISettings {
         defaultShardByteLimit = configuration.shardByteLimit
         compressesByDefault = configuration.compresses
         refusesWeakerPlacement = configuration.refusesWeakerPlacement
+        requiresUniqueNames = configuration.requiresUniqueNames
         if configuration.s3.address != nil { s3Credentials = s3.credentials }
         fetch = configuration.fetch
         lockLimit = configuration.lockLimit

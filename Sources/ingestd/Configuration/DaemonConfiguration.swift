@@ -115,6 +115,7 @@ struct DaemonConfiguration: Sendable {
     var shardByteLimit = PinParameters.defaultShardByteLimit
     var compresses = false
     var refusesWeakerPlacement = false
+    var requiresUniqueNames = false
     /// How long a peer or disk must be down before its shards are repaired.
     var gracePeriod: Duration
     var machineName: String
@@ -223,6 +224,7 @@ struct DaemonConfiguration: Sendable {
         shardByteLimit = try values.shardByteLimit()
         compresses = try values.flag(.compress)
         refusesWeakerPlacement = try values.flag(.refuseWeakerPlacement)
+        requiresUniqueNames = try values.flag(.uniqueNames)
         if cluster != nil || !storesShards || !disks.paths.isEmpty {
             copyCount = try values.integer(.copies, in: 1...ReplicationFactors.maximum)
             gracePeriod = try values.gracePeriod()

@@ -195,6 +195,12 @@ struct Setting: Sendable {
             Refuse an upload through this peer with 507 if, because a server is full, it would not
             survive the loss of a server or zone. A server that is only down causes no refusal.
             """)
+    static let uniqueNames = Setting(
+        name: "cluster.unique-names", defaultValue: "false",
+        help: """
+            Refuse a request through this peer that would give a dataset a name that another owner
+            has. Set it on every server. Takes effect with cluster version 9.
+            """)
     static let maxVersion = Setting(
         name: "cluster.max-version", defaultValue: "",
         help: """
@@ -294,8 +300,8 @@ struct Setting: Sendable {
         clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdUser, etcdPasswordFile,
         etcdCompact, etcdClientListen,
         etcdPeerListen, etcdQuota, peerListen, advertise,
-        copies, erasure, shardSize, compress, failureDomain, refuseWeakerPlacement, maxVersion,
-        keptCommands, gracePeriod,
+        copies, erasure, shardSize, compress, failureDomain, refuseWeakerPlacement, uniqueNames,
+        maxVersion, keptCommands, gracePeriod,
         repairRate,
         disks, capacity,
         headroom, scrubRate, scrubPeriod, memory,
