@@ -127,7 +127,8 @@ extension UploadMaker {
             $0.charges(ofUpdating: [claim], with: change)
         } perform: {
             try await names.perform(
-                .catalog(.updateClaims([claim.id], change, mayRemove: mayRemove)), with: peer.driver)
+                .catalog(.updateClaims([claim.id], change, mayRemove: mayRemove)), with: peer.driver
+            )
         }
         try await peer.recorder.record(claim.root)
     }

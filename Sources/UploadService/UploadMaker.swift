@@ -32,7 +32,8 @@ package final class UploadMaker: Sendable {
 
     package init(
         peer: CommitEnvironment, client: (any PeerNetwork)?, reader: BlockReader,
-        editor: DatasetEditor, owners: Owners, names: NameRule, slabs: SlabPool, defaults: DefaultRedundancy,
+        editor: DatasetEditor, owners: Owners, names: NameRule, slabs: SlabPool,
+        defaults: DefaultRedundancy,
         defaultShardByteLimit: Int, compressesByDefault: Bool, refusesWeakerPlacement: Bool,
         log: Logger
     ) {

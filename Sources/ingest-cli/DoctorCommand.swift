@@ -42,10 +42,11 @@ struct DoctorCommand: AsyncParsableCommand {
             try problems.forEach(report)
             throw CommandOutcome(CommandOutcome(failure).code, "none of the addresses works")
         }
-        problems = try await ServiceClient.withClient(working.map(\.0), clusterProblems) + problems
+        let health = try await ServiceClient.withClient(working.map(\.0), checkHealth)
+        problems = health.problems + problems
         try problems.forEach(report)
         guard problems.isEmpty else { throw CommandOutcome(.partial, nil) }
-        try report("nothing is wrong")
+        try report(health.conclusion)
     }
 
     private func checkAddress(of client: ServiceClient, _ problems: inout [String]) async throws
@@ -62,18 +63,41 @@ struct DoctorCommand: AsyncParsableCommand {
         return peer
     }
 
-    private func clusterProblems(_ client: ServiceClient) async throws -> [String] {
+    /// - Returns: The conclusion applies only if no check has found a problem.
+    private func checkHealth(_ client: ServiceClient) async throws -> (
+        problems: [String], conclusion: String
+    ) {
         do {
             let health = try await client.requireHealthReport()
             try report(health.headline)
             health.printNotes()
-            return service.isJSON ? health.issues.map(\.line) : HealthText(health).lines
+            let problems = service.isJSON ? health.issues.map(\.line) : HealthText(health).lines
+            return (problems, health.allClear)
         } catch ClientError.refused(let document) where document.status == 403 {
             try report("skipped the cluster health check: \(document.message)")
-            // A token without the read scope can still test whether an upload would be accepted.
-            _ = try await client.plan(fileByteCounts: [1 << 20], [])
-            return []
+            return (
+                try await problemsWithoutReport(client),
+                "the other checks passed, but the cluster's health is unknown"
+            )
         }
+    }
+
+    /// For a token without the read scope, and for a restricted one on a daemon up to 0.8.0.
+    private func problemsWithoutReport(_ client: ServiceClient) async throws -> [String] {
+        var problems: [String] = []
+        do {
+            let unhealthy = try await client.datasets(named: nil, owner: nil).filter {
+                $0.health != "healthy"
+            }
+            problems = Set(
+                unhealthy.map { "\($0.name.isEmpty ? $0.root : $0.name) is \($0.health)" }
+            ).sorted().map { "\($0); tell an operator" }
+        } catch ClientError.refused(let document) where [403, 404].contains(document.status) {
+            try report("skipped the check of this token's datasets: \(document.message)")
+        }
+        // This throws if an upload would be refused, which must not hide the cause.
+        if problems.isEmpty { _ = try await client.plan(fileByteCounts: [1 << 20], []) }
+        return problems
     }
 
     private func report(_ text: String) throws { try service.report(["found": text], as: text) }

@@ -7,7 +7,8 @@ struct HealthCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "health", abstract: "Report cluster issues and how to fix them.",
         discussion: """
-            Works without quorum. Exits with 3 unless the cluster is healthy.
+            Works without quorum. Exits with 3 unless the cluster is healthy. For a token that is \
+            restricted to datasets, it covers only those datasets and uploads.
 
             Examples:
               ingest-cli health
@@ -39,7 +40,7 @@ struct HealthCommand: AsyncParsableCommand {
             try Console.shared.flush()
             report.printNotes()
             guard report.issues.isEmpty else { throw CommandOutcome(.partial, nil) }
-            if !service.isJSON { try Console.shared.printLine("nothing is wrong") }
+            if !service.isJSON { try Console.shared.printLine(report.allClear) }
         }
     }
 
@@ -81,7 +82,15 @@ struct HealthCommand: AsyncParsableCommand {
 }
 
 extension HealthReport {
-    var headline: String { "cluster health: \(health) (cluster version \(clusterVersion))" }
+    var headline: String {
+        let subject = isRestricted == true ? "health for this token" : "cluster health"
+        return "\(subject): \(health) (cluster version \(clusterVersion))"
+    }
+
+    /// For a report without issues.
+    var allClear: String {
+        "nothing is wrong" + (isRestricted == true ? " with this token's datasets or uploads" : "")
+    }
 
     /// Notes go to stderr because scripts treat the output on stdout as a problem.
     func printNotes() {

@@ -59,11 +59,17 @@ extension StatusCommand {
         if let peer = try peers.only(matching: name) { return [peer.id] }
         let onHost = peers.filter { $0.storage?.host == name }
         if !onHost.isEmpty { return onHost.map(\.id) }
-        if peers.haveDisks, let disk = try await client.disks().only(matching: name) {
-            return [disk.id]
+        do {
+            if peers.haveDisks, let disk = try await client.disks().only(matching: name) {
+                return [disk.id]
+            }
+        } catch let error as ClientError where error.errorCode == .forbidden {
+            // A restricted token cannot list the disks, but the daemon resolves their names.
+            return [name]
         }
         throw CommandOutcome(
             .local,
-            "no peer matches '\(name)', nor does a host or a disk; ingest-cli disks lists them")
+            "no peer matches '\(name)', nor does a host or a disk; "
+                + (peers.haveDisks ? "ingest-cli disks" : "ingest-cli peers") + " lists them")
     }
 }

@@ -145,7 +145,7 @@ package struct ReceiptIncomplete: Error, CustomStringConvertible {
             isCoded
             ? "the reachable peers have too few intact fragments"
             : "no reachable peer has an intact replica"
-        return "\(problem) of shard \(shard); run `ingest-cli shards` to list its holders"
+        return "\(problem) of shard \(shard); run `ingest-cli shards ROOT` to list its holders"
     }
 }
 

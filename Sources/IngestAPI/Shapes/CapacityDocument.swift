@@ -37,6 +37,8 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
     package var omitsOfflineSpace: Bool?
     /// Present if new shards survive no zone, although they could at the cost of a server.
     package var zoneAlternative: ToleratedFailures?
+    /// Present if the quota of a restricted token's owner ends the tiers.
+    package var isLimitedByQuota: Bool?
 
     private enum CodingKeys: String, CodingKey {
         case redundancy, tiers, message
@@ -47,6 +49,7 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
         case shardBytes = "shard_bytes"
         case omitsOfflineSpace = "omits_offline_space"
         case zoneAlternative = "zone_alternative"
+        case isLimitedByQuota = "limited_by_quota"
     }
 
     package init(redundancy: RedundancyDocument, tiers: [Tier]) {
@@ -60,8 +63,9 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
 
     package var totalBytes: Int { tiers.reduce(0) { $0 + $1.bytes } }
 
-    /// Names the servers or disks in `limitedBy`.
+    /// Names the quota, or the servers or disks in `limitedBy`.
     package var limitMessage: String? {
+        if isLimitedByQuota == true { return "Your quota limits this." }
         guard !limitedBy.isEmpty else { return nil }
         return "The space on \(Self.list(limitedBy)) limits this."
     }

@@ -33,10 +33,13 @@ package struct HealthReport: Equatable, Sendable, Codable {
     package var rebalancing: Bool?
     /// With this peer's default redundancy. Releases up to 0.7.0 omit it.
     package var capacity: CapacityDocument?
+    /// Present if the report covers only uploads, and the datasets that a restricted token may see.
+    package var isRestricted: Bool?
 
     private enum CodingKeys: String, CodingKey {
         case health, quorum, issues, notes, roots, drafts, shards, voters, disks, repair, summary,
             rebalancing, capacity
+        case isRestricted = "restricted"
         case clusterVersion = "cluster_version"
         case distinctShards = "distinct_shards"
         case codedShards = "erasure_coded_shards"

@@ -130,7 +130,8 @@ package final class APIService: Sendable {
                 isAuthenticationEnabled: access != nil
             ).routes,
             MonitoringRoutes(
-                monitor: monitor, collector: collector, isVoterReady: etcd.isVoterReady
+                driver: driver, monitor: monitor, collector: collector,
+                isVoterReady: etcd.isVoterReady
             ).routes,
             UsageRoutes(driver: driver, owners: owners).routes,
             S3Routes(credentials: settings.s3Credentials).routes,

@@ -36,7 +36,8 @@ enum UnavailableFiles {
                 throw Problem(
                     .badParameter,
                     "without: '\(text.prefix(100))' \(cause); use an ID from `ingest-cli peers ls` "
-                        + "or `ingest-cli disks ls`")
+                        + "or `ingest-cli \(call.token?.isRestricted == true ? "shards NAME" : "disks ls")`"
+                )
             }
             peers.formUnion(matches[0])
         }

@@ -7,6 +7,8 @@ struct CompressedData: Sendable {
     let failure: String
     private(set) var roots: [NamedRoot] = []
     private(set) var drafts: [String] = []
+    /// Of the datasets that have those roots and drafts.
+    private(set) var names: Set<String> = []
 
     /// `nil` if the library is available, or nothing needs it.
     init?(in state: PinsetState) {
@@ -24,6 +26,7 @@ struct CompressedData: Sendable {
             state.hasCompressedShards(inLayout: id) ? state.holder(id)?.draft : nil
         }
         drafts = Set(ids.map(state.label(of:))).sorted()
+        names = Set(roots.map(\.name) + ids.compactMap { state.dataset($0.dataset)?.name })
         guard !roots.isEmpty || !drafts.isEmpty else { return nil }
     }
 }

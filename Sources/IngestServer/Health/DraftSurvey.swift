@@ -24,10 +24,12 @@ struct DraftSurvey: Sendable {
 }
 
 extension DraftSurvey {
-    init(_ survey: RootSurvey, in state: PinsetState) {
+    /// - Parameter userDraftCount: Of the surveyed datasets, if those are not all.
+    init(_ survey: RootSurvey, userDraftCount: Int? = nil, in state: PinsetState) {
         let found = survey.unhealthyDrafts
         self.init(
-            healthyCount: state.userDraftCount - found.keys.count { !$0.isInternal },
+            healthyCount: (userDraftCount ?? state.userDraftCount)
+                - found.keys.count { !$0.isInternal },
             unhealthy: found.sorted { $0.key < $1.key }.map { (state.label(of: $0.key), $0.value) })
     }
 }

@@ -67,6 +67,15 @@ struct HealthMonitor: Sendable {
 
     /// - Parameter refresh: Repeat the probes even if recent results exist.
     func report(refresh: Bool) async throws -> HealthReport {
+        let observed = try await observe(refresh: refresh)
+        var report = HealthModel(observed).report
+        report.repair = RepairDocument(
+            repairProgress(),
+            canFinish: observed.drainStalls.isEmpty && observed.drainShortfallByteCount == 0)
+        return report
+    }
+
+    func observe(refresh: Bool) async throws -> HealthObservations {
         async let quorum = quorumProbe.value(refresh: refresh)
         async let storage = storageProbe.value(refresh: refresh)
         async let listed = voters(refresh: refresh)
@@ -107,11 +116,7 @@ struct HealthMonitor: Sendable {
                 observed.codecFailure = "\(error)"
             }
         }
-        var report = HealthModel(observed).report
-        report.repair = RepairDocument(
-            repairProgress(),
-            canFinish: observed.drainStalls.isEmpty && observed.drainShortfallByteCount == 0)
-        return report
+        return observed
     }
 
     /// Whether the log has responded recently.

@@ -1,10 +1,12 @@
 import HTTPTypes
 import Hummingbird
 import IngestAPI
+import PeerRuntime
 import Pinset
 
 /// Probes, versions, the health report and metrics. None of them needs quorum to respond.
 struct MonitoringRoutes: Sendable {
+    let driver: any ReplicatedState
     let monitor: HealthMonitor
     let collector: MetricsCollector
     let isVoterReady: @Sendable () -> Bool
@@ -41,14 +43,29 @@ struct MonitoringRoutes: Sendable {
                 .post, "/api/v0/version", scopes: [.read, .ingest], freshness: .local,
                 availability: .always, traits: [.kuboErrors, .filtersByToken]
             ) { _ in try .json(KuboVersionDocument()) },
-            Route(.get, "/health/report", scopes: [.read], freshness: .local) { _ in
-                try .json(await monitor.report(refresh: true))
-            },
+            Route(
+                .get, "/health/report", scopes: [.read], freshness: .local, traits: .filtersByToken
+            ) { try .json(await report(for: $0.token)) },
             Route(.get, "/metrics", scopes: [.metrics], freshness: .local, availability: .always) {
                 _ in
                 .text(
                     try await collector.scrape(), type: "text/plain; version=0.0.4; charset=utf-8")
             },
         ]
+    }
+
+    private func report(for token: TokenRecord?) async throws -> HealthReport {
+        guard let token, token.isRestricted else { return try await monitor.report(refresh: true) }
+        let cluster = try await monitor.observe(refresh: true)
+        var view = StateView(driver: driver, past: nil, offline: cluster.offlineHolders)
+        view.token = token
+        let totals = try await VisibleTotals(in: view)
+        let survey = try await totals.survey(offline: view.offline)
+        let draftCount = try await totals.userDraftCount()
+        let visible = try await view.read {
+            RestrictedHealth.Visible(
+                survey, userDraftCount: draftCount, of: cluster, for: token, in: $0)
+        }
+        return RestrictedHealth(cluster, visible: visible).report
     }
 }

@@ -19,8 +19,8 @@ struct ShardRoutes: Sendable {
             Route(.get, "/shards/{root}", scopes: [.read], traits: .filtersByToken) {
                 try .json(await shardTable($0))
             },
-            Route(.get, "/shards/{cid}/why", scopes: [.read]) {
-                try .json(await why($0.cid(), $0.query()))
+            Route(.get, "/shards/{cid}/why", scopes: [.read], traits: .filtersByToken) {
+                try .json(await why($0.cid(), $0.query(), for: $0.token))
             },
             // A receipt must not vouch for files that have not been checked since the start.
             Route(
@@ -143,11 +143,14 @@ struct ShardRoutes: Sendable {
     }
 
     /// Explains a shard's latest placement from the state on which it was decided.
-    private func why(_ cid: CID, _ query: [QueryItem]) async throws -> ShardWhy {
+    private func why(_ cid: CID, _ query: [QueryItem], for token: TokenRecord?) async throws
+        -> ShardWhy
+    {
         let verifies = query.contains { $0.name == "replay" && $0.value == "true" }
         let offline = try await views.monitor.offlinePeers()
-        let found = try await views.driver.read { state in
-            state.shard(cid).map { ($0.decision, ShardWhy($0, in: state, offline: offline)) }
+        let found = try await views.driver.read { state -> (KeptDecision, ShardWhy)? in
+            if let token, token.isRestricted, !state.maySee(shard: cid, with: token) { return nil }
+            return state.shard(cid).map { ($0.decision, ShardWhy($0, in: state, offline: offline)) }
         }
         guard let (decision, recorded) = found else {
             throw Problem(

@@ -61,6 +61,10 @@ struct PlanRoute {
         }
         answer.shardSize = UInt64(options.shardLimitByteCount ?? 0)
         answer.capacity = capacity
+        if let token, token.isRestricted {
+            answer.capacity = capacity.restricted(
+                to: try await maker.peer.driver.read { RemainingQuota(of: token, in: $0) })
+        }
         if seesCluster {
             answer.servers = Self.servers(
                 of: outlook, after: sizes.isEmpty ? outlook.disks : planner.capacities)
