@@ -1,4 +1,4 @@
-/// The rule of `cluster.unique-names` (RFC 0024). A removed dataset does not hold its name.
+/// The rule of `cluster.unique-names` (RFC 0052). A removed dataset does not hold its name.
 extension PinsetState {
     /// The names that several owners have, ascending.
     package var ambiguousNames: [String] {

@@ -1533,7 +1533,7 @@ paths:
         - {name: include, in: query, description: 'A root CID to list even if the response is truncated', schema: {type: string}}
       responses:
         "200":
-          description: With `without`, datasets and preview assume that those peers have failed. totals never does. For a token that is restricted to datasets, all counts cover only the pinned versions of those.
+          description: With `without`, datasets and preview assume that those peers have failed. totals never does. For a token that is restricted to datasets, all counts cover only the pinned versions and the drafts of those.
           content: {application/json: {schema: {type: object, required: [index, time, first_index, peers, totals, distinct_shards, datasets, truncated]}}}
         4XX: *failure
         5XX: *unable
@@ -1626,6 +1626,7 @@ paths:
       tags: [shards]
       operationId: shardWhy
       summary: Explain the placement of a shard.
+      description: A token that is restricted to datasets gets 404 for a shard of no version or draft that it can see.
       security: [{token: [read]}]
       parameters: [{name: replay, in: query, description: 'If true, report replayed_equally, and fail if the history is gone', schema: {type: boolean}}]
       responses:
@@ -1798,6 +1799,7 @@ paths:
         - {name: expire-in, in: query, schema: {type: string, example: 720h}}
         - {name: quota, in: query, description: 'Storage limit of the owner, in bytes or with a unit, e.g. 500GiB', schema: {type: [integer, string], minimum: 0}}
         - {name: dataset, in: query, description: 'Restricts the token to datasets whose names match a pattern, with * and ? as wildcards. Repeatable', schema: {type: string}}
+        - {name: read-dataset, in: query, description: 'Like dataset, but the token can only read these. Needs the read scope and cluster version 9. Repeatable', schema: {type: string}}
         - {name: source, in: query, description: 'A URL prefix that a token with the import scope may import from. Repeatable', schema: {type: string}}
       responses:
         "200": &newToken
@@ -1814,6 +1816,7 @@ paths:
                   owner: {type: string, description: The ID of the owner}
                   label: {type: string}
                   datasets: {type: array, items: {type: string}, description: Omitted for an unrestricted token}
+                  read_datasets: {type: array, items: {type: string}, description: Omitted if there are none}
                   lifted_quota_bytes: {type: integer, description: "The owner's previous quota, if this token removes it"}
         4XX: *failure
         5XX: *unable
@@ -2026,6 +2029,7 @@ paths:
       tags: [service]
       operationId: healthReport
       summary: Get the cluster's health as this peer observes it. Works without quorum.
+      description: For a token that is restricted to datasets, the report covers only those and uploads, and its capacity ends at the owner's quota.
       security: [{token: [read]}]
       responses:
         "200":
@@ -2289,6 +2293,7 @@ components:
         distinct_shards: {type: integer, description: 'Unlike shards, includes uploads and restorable roots.'}
         summary: {type: object, required: [causes, data, uploads], description: 'The issues grouped by cause, each with advice and at most one command, and the state of the data and of uploads.'}
         rebalancing: {type: boolean, description: Present while rebalancing is enabled.}
+        restricted: {type: boolean, description: Present if the token is restricted to datasets.}
         erasure_coded_shards: {type: integer}
         disks: {type: object, required: [up, draining, failed, down], description: The number of disks by state. Absent if peers have only data directories.}
         repair:
@@ -2540,6 +2545,7 @@ components:
         refused_bytes: {type: integer, description: The further space that cluster.refuse-weaker-placement excludes.}
         shard_bytes: {type: integer, description: The shard size that the figures assume. Present if the disks are too small for the usual one.}
         omits_offline_space: {type: boolean, description: Present if a server or disk is down.}
+        limited_by_quota: {type: boolean, description: "Present if the quota of a restricted token's owner ends the tiers."}
         zone_alternative: {$ref: '#/components/schemas/ToleratedFailures', description: 'Present if new shards survive no zone, although they could at the cost of a server.'}
     ToleratedFailures:
       type: object

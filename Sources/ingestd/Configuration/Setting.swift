@@ -36,7 +36,8 @@ struct Setting: Sendable {
             File of bearer tokens, reloaded when it changes. Every route except /livez, /readyz,
             /health, /openapi.yaml and /ui/ then requires a token.
             One per line: TOKEN [SCOPES [2030-01-31T00:00:00Z]]
-            [owner=NAME] [dataset=PATTERN] [source=PREFIX] [quota=500GiB]. SCOPES is a comma-separated list of
+            [owner=NAME] [dataset=PATTERN] [read-dataset=PATTERN] [source=PREFIX] [quota=500GiB].
+            SCOPES is a comma-separated list of
             read, ingest, import, manage, metrics and admin; the default is admin.
             Create cluster-wide tokens with ingest-cli tokens.
             Empty: no authentication.

@@ -67,9 +67,10 @@ class Server:
     def edit_settings(self, settings):
         path = self._root / 'var/lib/ingestd/ingestd.yaml'
         text = path.read_text()
-        for section, key, value in re.findall(r'(\S+):\n  (\S+): (.*)', settings):
-            text, count = re.subn(rf'(?ms)(^{section}:$.*?^  {key}:)[^\n]*', rf'\1 {value}', text, count=1)
-            expect(count, 'the configuration file has no %s.%s', section, key)
+        for section, lines in re.findall(r'(\S+):\n((?:  .*\n)+)', settings):
+            for key, value in re.findall(r'(\S+): (.*)', lines):
+                text, count = re.subn(rf'(?ms)(^{section}:$.*?^  {key}:)[^\n]*', rf'\1 {value}', text, count=1)
+                expect(count, 'the configuration file has no %s.%s', section, key)
         path.write_text(text)
 
     def start_unit(self):
@@ -126,6 +127,10 @@ def the_installation_page_works_as_written(bench):
         expect('nothing is wrong' in output and len(re.findall(r'/mnt/d\d+ .*\bup\b', output)) == 36, '%s', output)
         output = first.run(operator + ''.join(examples(PAGE, 'Import the first dataset')))
         expect('survives: 4 disk failures, 1 host failure' in output and 'samples.csv' in output, '%s', output)
+        first.run(operator + 'ingest-cli verify lab-raw --token-file ml.token')
+        for token, reason in ('ml', 'can only read'), ('operator', 'cluster.unique-names'):
+            output = first.run(operator + f'! ingest-cli put /etc/hosts lab-raw/ --token-file {token}.token')
+            expect(reason in output, '%s', output)
         for server in servers:
             server.wait_for('ls /mnt/backups/ingestd/*/identity.json')
         section = 'One address for S3 clients and browsers'

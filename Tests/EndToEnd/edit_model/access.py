@@ -9,21 +9,26 @@ from edit_model.comparison import expect_equal
 from edit_model.inputs import KIB
 from forms import Entry, add
 from trees import read_tree
+from wire import query
 
 QUOTA_BYTES = 2 * MIB
+REFERENCE_FILES = {'table': b'a table for every team'}
 
 
 @dataclasses.dataclass(eq=False)
 class Team:
     """An owner with a quota and one dataset of its own name, whose token is restricted to that dataset."""
     name: str
+    # A dataset of the operator that the token can only read. Before cluster version 9 there is none.
+    reference: str = None
     token: str = None
     token_id: str = None
     files: dict = dataclasses.field(default_factory=dict)
 
 
 class Access:
-    def __init__(self, sequence):
+    def __init__(self, sequence, has_unique_names):
+        self._has_unique_names = has_unique_names
         self._comparison, self._service = sequence.comparison, sequence.comparison.service
         self._inputs, self._random = sequence.inputs, sequence.inputs.random
         self._teams, self._revoked = [], []
@@ -32,7 +37,7 @@ class Access:
 
     @property
     def steps(self):
-        return [self.add_team, self.exceed_quota, self.replace_token]
+        return [self.add_team, self.exceed_quota, self.replace_token, self.write_to_foreign_name]
 
     @property
     def tokens(self):
@@ -42,9 +47,27 @@ class Access:
     def add_team(self, _):
         self._teams.append(team := Team(self._inputs.new_name('team')))
         self._comparison.other_names.add(team.name)
+        if self._service.get('/health/report')[0]['cluster_version'] >= 9:
+            team.reference = team.name + '-reference'
+            self._comparison.other_names.add(team.reference)
+            for name, content in REFERENCE_FILES.items():
+                self._service.upload('PUT', query(f'/add/{team.reference}/{name}', **WIDE_CODE.parameters), content)
         self._issue(team, quota=QUOTA_BYTES)
         self._write(team)
         return f'add {team.name}'
+
+    def write_to_foreign_name(self, _):
+        """A team writes to what it can only read, and the operator to the team's name."""
+        if not (teams := [team for team in self._teams if team.reference]):
+            return None
+        team, endpoint = self._random.choice(teams), self._service.endpoint()
+        attempts = [(with_token(endpoint, team.token), team.reference, 403)]
+        attempts += [(endpoint.api, team.name, 409)] * self._has_unique_names
+        for api, name, status in attempts:
+            response = api.request('PUT', f'/add/{name}/mistake', body=b'a mistake')
+            expect(response.status == status, 'a write to %s of another owner: %s', name, response)
+        self.expect_modelled([endpoint])
+        return f'write to foreign names beside {team.name}'
 
     def exceed_quota(self, _):
         if not self._teams:
@@ -86,15 +109,27 @@ class Access:
             for team in self._teams:
                 api = with_token(endpoint, team.token)
                 names = [entry['name'] for entry in call(api, 'GET', '/catalog').lines]
-                expect(names == [team.name], '%s sees the datasets %s', team.name, names)
-                root = call(api, 'GET', '/resolve', ref=team.name).json['root']
-                expect_equal(f'the files of {team.name}', read_tree(api, root), team.files, False)
+                visible = {team.name: team.files} | ({team.reference: REFERENCE_FILES} if team.reference else {})
+                expect(names == list(visible), '%s sees the datasets %s', team.name, names)
+                for name, files in visible.items():
+                    root = call(api, 'GET', '/resolve', ref=name).json['root']
+                    expect_equal(f'the files of {name}', read_tree(api, root), files, False)
+                if team.reference:
+                    self._expect_own_health(team, api)
                 hidden = api.get('/ipfs/' + self._comparison.datasets[0].newest.root)
                 expect(hidden.status == 404, '%s reads the dataset of another owner: %s', team.name, hidden.status)
         quotas = {line.get('name'): line.get('quota_bytes') for line in self._service.get('/tokens')}
         expect_equal('the quotas', quotas, {team.name: QUOTA_BYTES for team in self._teams})
 
+    def _expect_own_health(self, team, api):
+        report = call(api, 'GET', '/health/report').json
+        named = {root['name'] for issue in report['issues'] for root in issue['roots']}
+        fitting = sum(tier['bytes'] for tier in report['capacity']['tiers'])
+        expect(named <= {team.name, team.reference} and fitting < QUOTA_BYTES, '%s gets %s', team.name, report)
+
     def _issue(self, team, **options):
+        if team.reference:
+            options['read_dataset'] = team.reference
         created, = self._service.change(
             'POST', '/tokens', name=team.name, scopes='read,ingest', dataset=team.name, **options)
         team.token, team.token_id = created['token'], created['id']

@@ -34,7 +34,7 @@ SHORT_STEPS = [
     'put_objects', 'import_directory', 'commit', 'add_team', 'change_during_write', 'lock_version',
     'server_misses_the_log', 'set_compression', 'import_bucket', 'tag_committed_object',
     'replace_token', 'prune', 'adopt_disks',
-    'change_during_write', 'recover_in_place', 'commit_during_writes', 'upload_in_one_request']
+    'change_during_write', 'recover_in_place', 'commit_during_writes', 'upload_in_one_request', 'write_to_foreign_name']
 # The steps that run on the previous release before its upgrade.
 RELEASE_STEP_COUNT = 15
 
@@ -45,7 +45,8 @@ class Lifetime:
         self.sequence = sequence = Sequence(
             bench, installation, installation.endpoints, CompressibleInputs(generator, [*REDUNDANCIES, WIDE_CODE]),
             Disks(lambda: [disk.path for disk in installation.disks]))
-        advice, access, runbooks = Advice(bench, installation), Access(sequence), Runbooks(bench, installation)
+        advice, runbooks = Advice(bench, installation), Runbooks(bench, installation)
+        access = Access(sequence, installation.has_unique_names)
         hardware = Hardware(sequence, installation, advice)
         self._judges = judges = Judges(sequence, installation, hardware, access)
         self._maintenance = Maintenance(sequence, installation, runbooks, hardware, judges)

@@ -399,7 +399,7 @@ def a_token_is_good_for_its_scopes_until_it_ends(bench):
         own = bench.directory / 'own'
         own.write_text(tokens['ingest'])
         out, _ = Client(bench, daemon.api).run('doctor', '--token-file', own)
-        expect('nothing is wrong' in out, 'with a token that can add, the doctor says %s', out)
+        expect('health is unknown' in out, 'with a token that can add, the doctor says %s', out)
         # One is taken back while the daemon runs; a malformed line does not affect the tokens that are still listed.
         save(tokens['admin'])
         eventually(lambda: status('GET /pins', bearer(tokens['read'])) == 401, 'a token that was taken back is good')

@@ -6,7 +6,10 @@ import Testing
 
 @Suite(.serialized) struct DatasetPermissionTests {
     @Test(
-        arguments: ["read", "read,ingest", "read,manage", "ingest,manage", "admin"], [true, false])
+        arguments: [
+            "read", "read,ingest", "read,manage", "ingest,manage", "admin",
+            "read,ingest,manage&dataset=d&read-dataset=*", "read,ingest,manage&read-dataset=d",
+        ], [true, false])
     func permissionsPredictWhichRequestsAreRefused(scopes: String, isOwner: Bool) async throws {
         try await InProcessAPI.run { api in
             let team = try await Team(api, query: "name=lab&scopes=" + scopes)

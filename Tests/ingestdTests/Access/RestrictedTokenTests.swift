@@ -1,6 +1,7 @@
 import HTTPTypes
 import IngestAPI
 import Multiformats
+import Pinset
 import Testing
 
 @testable import IngestServer
@@ -17,39 +18,87 @@ import Testing
         let reply: InProcessAPI.Reply
     }
 
-    @Test(arguments: [false, true])
-    func noRouteRevealsAnotherDataset(usesCompatibilityListener: Bool) async throws {
+    @Test(arguments: [
+        (false, "dataset=own*"), (true, "dataset=own*"), (false, "read-dataset=own*"),
+    ])
+    func noRouteRevealsAnotherDataset(usesCompatibilityListener: Bool, restriction: String)
+        async throws
+    {
         var identifiers: [String] = []
         var sweeps: [[Exchange]] = []
         for hasOthers in [true, false] {
-            try await InProcessAPI.run { api in
+            try await InProcessAPI.run(settings: InProcessAPI.uniqueNames) { api in
                 let listener = usesCompatibilityListener ? api.compatible : api
                 let team = try await Team(
-                    listener, query: "name=lab&scopes=read,ingest,manage,metrics&dataset=own*")
-                let root = try await team.add(Self.ownFiles, "name=own")
+                    listener, query: "name=lab&scopes=read,ingest,manage,metrics&" + restriction)
+                let writer = try await Team(api, query: "name=lab&scopes=ingest")
+                let root = try await writer.add(Self.ownFiles, "name=own")
                 if hasOthers { identifiers = try await Self.addOtherDatasets(to: api) }
                 sweeps.append(try await Self.sweep(as: team, root: root, probing: identifiers))
             }
         }
         for (found, control) in zip(sweeps[0], sweeps[1]) {
-            let texts = found.reply.headers.map(\.value) + [found.reply.text]
-            var response = texts.joined(separator: "\n")
-            // An error may quote the request.
-            for text in identifiers where found.request.contains(text) {
-                response.replace(text, with: "")
-            }
-            let leaked = (identifiers + [Self.marker]).filter { response.contains($0) }
-            #expect(leaked == [], "\(found.request): \(response)")
+            Self.expectNoLeak(of: identifiers, in: found)
             #expect(
                 Self.outcome(of: found.reply) == Self.outcome(of: control.reply), "\(found.request)"
             )
         }
     }
 
+    @Test func noS3RequestRevealsAnotherDataset() async throws {
+        try await InProcessAPI.run { api in
+            try await api.addToken("team", owner: "lab", writes: ["own*"], reads: ["shared"])
+            _ = try await api.add(Self.ownFiles, "name=own", as: "team")
+            let identifiers = try await Self.addOtherDatasets(to: api)
+            try await api.signed("POST /marker-admin/marker-parts?uploads")
+            var requests = [("GET /", [String: String]())]
+            for bucket in ["own", "marker-name", "marker-name--1", "marker-admin", identifiers[3]] {
+                let targets = [
+                    "", "?list-type=2", "?uploads", "?versions", "?tagging", "?acl", "?location",
+                    "/own.txt", "/own.txt?tagging", "/own.txt?attributes", "/marker-file",
+                ]
+                for method in ["GET", "HEAD", "POST", "PUT", "DELETE"]
+                where bucket != "own" || ["GET", "HEAD"].contains(method) {
+                    requests += targets.map { ("\(method) /\(bucket)\($0)", [:]) }
+                }
+                requests.append(("PUT /own/copy", ["x-amz-copy-source": "/\(bucket)/marker-file"]))
+            }
+            for (line, headers) in requests {
+                let reply = try await api.trySigned(line, headers: headers, as: "team")
+                Self.expectNoLeak(
+                    of: identifiers + ["marker-admin"],
+                    in: Exchange(request: "\(line) \(headers)", reply: reply))
+                #expect(!line.contains(" /marker") || reply.status >= 400, "\(line)")
+            }
+        }
+    }
+
+    @Test func aFullClusterRevealsNoOtherDataset() async throws {
+        try await InProcessAPI.run {
+            $0.timers.capacity = .seconds(3600)
+        } _: { api in
+            let team = try await Team(api, query: "name=lab&scopes=read,ingest&dataset=own*")
+            let identifiers = try await Self.addOtherDatasets(to: api)
+            let peer = api.daemon.peer
+            try await peer.driver.perform(.setCapacity(peer.id, byteCount: 1000))
+            let plan = Array("{\"file_bytes\":[1000000]}".utf8)
+            let replies = [
+                try await team.send(.post, "/plans", bytes: plan),
+                try await team.send(.put, "/add/own/f", bytes: Team.content(1_000_000)),
+                try await team.upload(Team.content(1_000_000), "name=own"),
+                try await team.send(.get, "/health/report"),
+            ]
+            #expect(replies.map(\.status) == [507, 507, 507, 200])
+            for reply in replies {
+                Self.expectNoLeak(of: identifiers, in: Exchange(request: "", reply: reply))
+            }
+        }
+    }
+
     @Test func aRouteWithoutADeclarationRefusesARestrictedToken() async throws {
         try await InProcessAPI.run { api in
             let team = try await Team(api, query: "scopes=read,metrics&dataset=*")
-            for path in ["/metrics", "/health/report", "/placement", "/shards"] {
+            for path in ["/metrics", "/disks", "/placement", "/shards"] {
                 let reply = try await team.send(.get, path)
                 #expect(reply.status == 403 && reply.text.contains("restricted"), "\(path)")
             }
@@ -64,7 +113,7 @@ import Testing
                 "/ipfs/own/own.txt", "/ipfs/\(root)?format=car", "/entries/own@1", "/pins",
                 "/pins/own", "/pins/own/placement", "/allocations/\(root)", "/datasets/own",
                 "/shards/own", "/receipts/own", "/catalog/own/versions", "/resolve?ref=own",
-                "/bases/own", "/uploads", "/peers", "/id", "/version",
+                "/bases/own", "/uploads", "/peers", "/id", "/version", "/health/report",
             ] {
                 #expect(try await team.send(.get, path).status == 200, "\(path)")
             }
@@ -118,8 +167,14 @@ import Testing
         let jobs = [upload, try #require(fetch.headers[.location])]
         let page = try await api.send(.get, "/entries/\(root)").json(DirectoryPage.self)
         let table = try await api.send(.get, "/shards/\(root)").json(IngestAPI.ShardTable.self)
+        // The cluster's health report names a dataset that has lost data, and an ambiguous name.
+        let lost = try await api.add(["marker-lost": "marker-lost"], "name=marker-lost")
+        try await api.loseShards(listedAt: "/shards/marker-lost")
+        try await api.daemon.peer.driver.perform(
+            .catalog(.createDataset(name: "marker-lost", owner: nil)))
+        #expect(try await api.send(.get, "/health/report").text.contains(lost))
         return ["marker-name", "marker-twin", "marker-removed", root, removed, "\(wanted)"]
-            + [page.entries[0].cid, table.shards[0].cid, table.clusterDAG]
+            + [page.entries[0].cid, table.shards[0].cid, table.clusterDAG, lost]
             + jobs.compactMap { $0.split(separator: "/").last.map(String.init) } + ["marker-file"]
     }
 
@@ -181,6 +236,17 @@ import Testing
             queries += references.map { "name=own2&to=x&from=\($0)" }
         }
         return paths + [path(own)] + queries.map { path(own) + "?" + $0 }
+    }
+
+    private static func expectNoLeak(of identifiers: [String], in exchange: Exchange) {
+        let texts = exchange.reply.headers.map(\.value) + [exchange.reply.text]
+        var response = texts.joined(separator: "\n")
+        // An error may quote the request.
+        for text in identifiers where exchange.request.contains(text) {
+            response.replace(text, with: "")
+        }
+        let leaked = (identifiers + [marker]).filter { response.contains($0) }
+        #expect(leaked == [], "\(exchange.request): \(response)")
     }
 
     /// The status, and the type of an error that has one.

@@ -1,0 +1,111 @@
+"""What a team sees of its own state with ingest-cli, and how released programs treat read-only patterns."""
+import json
+import re
+
+from calls import bearer, with_token
+from catalog import mark
+from client import DONE, PARTIAL, REFUSED, Client
+from daemon import CheckSkipped, eventually, expect
+from disks.checks_capacity import on_terminal
+from disks.servers import Server
+from releases.checks_release import released_daemon, released_version
+from standing import DISK_FAULTS, expects_errors
+
+ADMIN, LAB = 'a-token-of-the-operator', 'a-token-of-the-lab-team'
+SETTINGS = {'INGESTD_TIMERS_DISK_PROBE': '500ms'}
+
+
+class Site:
+    """A daemon with two disks and one replica. The team has `lab-data`, and the admin has `private`."""
+
+    def __init__(self, bench, program=None):
+        self._bench = bench
+        self.tokens = bench.directory / 'tokens'
+        self.tokens.write_text(f'{ADMIN}\n{LAB} read,ingest owner=lab dataset=lab-* quota=8MiB\n')
+        self.daemon = Server(
+            bench, 2, '--copies', '1', arguments=['--token-file', str(self.tokens)], environment=SETTINGS,
+            program=program)
+        self.daemon.headers = bearer(ADMIN)
+        self.daemon.start().expect_disks()
+        self.content = bench.random.randbytes(100_000)
+        for token, name, content in (LAB, 'lab-data', self.content), (ADMIN, 'private', b'private'):
+            response = with_token(self.daemon, token).request('PUT', f'/add/{name}/file', body=content)
+            expect(response.status == 200, 'cannot write %s: %s', name, response)
+
+    def client(self, token):
+        """It replaces the token of the previous client."""
+        return Client(self._bench, with_token(self.daemon, token))
+
+    def fail_disk_of_team(self):
+        disk, = [disk for disk in self.daemon.disks
+                 if any(self.content[:64] in path.read_bytes() for path in disk.shard_paths)]
+        disk_id = disk.id
+        disk.unmount()
+        self.daemon.expect_disks('failed', [disk_id])
+        return disk
+
+
+def expect_permitted_advice(client, text):
+    """Runs every command that a text recommends."""
+    for command in set(re.findall(r'`ingest-cli ([^`]+)`', text)):
+        error = client.run(*command.replace('NAME', 'lab-data').split(), status=(DONE, PARTIAL))[1]
+        expect('restricted' not in error, 'the team may not run `%s`: %s', command, error)
+
+
+@expects_errors(DISK_FAULTS)
+@mark('ci')
+def a_team_sees_its_own_state(bench):
+    site = Site(bench)
+    team = site.client(LAB)
+    for command in 'health', 'doctor':
+        output = team.run(command)[0]
+        expect("nothing is wrong with this token's datasets" in output, '%s prints %s', command, output)
+    capacity = json.loads(team.run('capacity', '--enc', 'json')[0])
+    fitting = sum(tier['bytes'] for tier in capacity['tiers'])
+    expect(7 << 20 < fitting < 8 << 20 and 'quota' in team.run('capacity')[0], 'the capacity is %s', capacity)
+    for explanation in team.run('shards', 'why', 'lab-data/file')[0], on_terminal(team, 'shards', 'why', 'lab-data/file'):
+        expect('chosen' in explanation, 'the explanation is %s', explanation)
+
+    disk = site.fail_disk_of_team()
+    for words in ['health'], ['doctor'], ['status', 'lab-data']:
+        output = ''.join(team.run(*words, status=PARTIAL))
+        expect('unavailable' in output and 'private' not in output, '%s prints %s', words, output)
+        expect_permitted_advice(team, output)
+    output = team.run('health', status=PARTIAL)[0]
+    expect('lab-data' in output and disk.path.name in output, 'health prints %s', output)
+    site.daemon.stop()
+
+
+@expects_errors(DISK_FAULTS)
+@mark('ci')
+def doctor_gives_a_team_no_all_clear_from_a_released_daemon(bench):
+    if released_version() < 8:
+        raise CheckSkipped('INGEST_RELEASED_BIN has a release without PUT /add/NAME/PATH')
+    site = Site(bench, released_daemon())
+    team = site.client(LAB)
+    # The versions of the programs can differ, which is a problem too.
+    output = team.run('doctor', status=(DONE, PARTIAL))[0]
+    expect('skipped' in output and 'nothing is wrong' not in output, 'doctor prints %s', output)
+    site.fail_disk_of_team()
+    eventually(lambda: 'lab-data is unavailable' in team.run('doctor', status=(DONE, PARTIAL))[0], 'no outage is found')
+    site.daemon.stop()
+
+
+@mark('ci')
+def released_programs_grant_nothing_for_a_read_only_pattern(bench):
+    if released_version() != 8:
+        raise CheckSkipped('INGEST_RELEASED_BIN does not have the last release without read-only patterns')
+    site = Site(bench, released_daemon())
+    admin = site.client(ADMIN)
+    admin.run('tokens', 'add', 'read,ingest', '--read-dataset', 'lab-*', status=REFUSED)
+    expect(not admin.run('tokens', 'ls', '--enc', 'json')[0], 'the released daemon has created a token')
+    site.daemon.stop()
+    for options in 'read,ingest read-dataset=a', 'read quota=1GiB read-dataset=a', 'read dataset=b read-dataset=a':
+        site.tokens.write_text(f'{ADMIN}\n{LAB} {options}\n')
+        output = site.daemon.ingestd('check-config', '--token-file', site.tokens, status=None)
+        expect('line 2' in output, 'the released daemon reports %s', output)
+
+
+CHECKS = [
+    a_team_sees_its_own_state, doctor_gives_a_team_no_all_clear_from_a_released_daemon,
+    released_programs_grant_nothing_for_a_read_only_pattern]
