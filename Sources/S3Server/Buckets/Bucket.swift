@@ -97,7 +97,12 @@ enum Bucket: Sendable {
             return dataset.isRemoved ? nil : dataset
         } catch {
             guard case .severalOwners = error else { return nil }
-            throw ambiguity(of: name)
+            // A removed dataset is no bucket, so it does not compete with its name's next owner.
+            let buckets = state.datasets(named: name).filter {
+                !$0.isRemoved && token?.maySee(name: name, owner: $0.owner) != false
+            }
+            guard buckets.count <= 1 else { throw ambiguity(of: name) }
+            return buckets.first
         }
     }
 

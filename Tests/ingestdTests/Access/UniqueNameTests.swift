@@ -75,7 +75,7 @@ import Testing
         try await run { api, _ in
             let admin = try await api.send(.put, "/add/data/f", body: "x")
             expectRefusal(admin, "admin")
-            #expect(admin.text.contains("--owner") && admin.text.contains("--name lab"))
+            #expect(admin.text.contains("--owner") && admin.text.contains("'lab'"))
             let other = try await api.send(.put, "/add/data/f", as: "ingest", body: "x")
             expectRefusal(other, "ingest")
             #expect(!other.text.contains("lab") && !other.text.contains("ingest-cli"))
@@ -98,6 +98,8 @@ import Testing
             let root = try await api.newestVersion(of: "data").pin.root
             try await api.perform(.delete, "/catalog/data?keep-for=1h", as: "lab")
             try await api.addVersions("of ml", to: "data", as: "ml")
+            #expect(try await api.send(.get, "/ipfs/data/f", as: "read").text == "of ml")
+            #expect(try await api.signed("GET /data/f", as: "read").text == "of ml")
             for target in [
                 "/catalog/data/restore", "/catalog/data/versions/1/restore", "/pins/\(root)",
             ] {
