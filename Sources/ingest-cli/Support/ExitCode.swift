@@ -59,7 +59,8 @@ struct CommandOutcome: Error {
             self.init(
                 .noSpace,
                 "\(error); removed pins (ingest-cli pin ls --removed) hold their space until a "
-                    + "token with the manage scope deletes them (ingest-cli pin rm --now --removed)")
+                    + "token with the manage scope deletes them (ingest-cli pin rm --now --removed)"
+            )
         case let error as ClientError: self.init(Self.code(of: error), "\(error)")
         case let error as IOError: self.init(error.isNoSpace ? .noSpace : .local, "\(error)")
         case is FileChanged, is FileKeepsChanging, is SourceChanged: self.init(.changed, "\(error)")

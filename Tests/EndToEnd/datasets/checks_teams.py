@@ -4,9 +4,9 @@ import re
 
 from calls import bearer, with_token
 from catalog import mark
+from cli.checks_client import run_on_terminal
 from client import DONE, PARTIAL, REFUSED, Client
 from daemon import CheckSkipped, eventually, expect
-from disks.checks_capacity import on_terminal
 from disks.servers import Server
 from releases.checks_release import released_daemon, released_version
 from standing import DISK_FAULTS, expects_errors
@@ -63,7 +63,8 @@ def a_team_sees_its_own_state(bench):
     capacity = json.loads(team.run('capacity', '--enc', 'json')[0])
     fitting = sum(tier['bytes'] for tier in capacity['tiers'])
     expect(7 << 20 < fitting < 8 << 20 and 'quota' in team.run('capacity')[0], 'the capacity is %s', capacity)
-    for explanation in team.run('shards', 'why', 'lab-data/file')[0], on_terminal(team, 'shards', 'why', 'lab-data/file'):
+    why = 'shards', 'why', 'lab-data/file'
+    for explanation in team.run(*why)[0], run_on_terminal(team, *why, columns=80)[0]:
         expect('chosen' in explanation, 'the explanation is %s', explanation)
 
     disk = site.fail_disk_of_team()
