@@ -57,7 +57,8 @@ import Testing
             var archive = TestArchive()
             let wanted = "\(try archive.raw("wanted"))"
             let started = [
-                try await api.send(.post, "/uploads?name=lab-data", as: "lab"),
+                try await api.send(
+                    .post, "/uploads?name=lab-data", as: "lab", headers: [.contentLength: "0"]),
                 try await api.send(.post, "/pins/\(wanted)?fetch=true&name=lab-data", as: "lab"),
                 try await api.send(
                     .post, "/imports?name=lab-data&target=/", as: "lab", body: InProcessAPI.share),

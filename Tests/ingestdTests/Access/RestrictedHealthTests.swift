@@ -83,7 +83,7 @@ import Testing
 
     @Test func rejectedUploadsAreReported() async throws {
         try await run { api in
-            try await api.perform(.post, "/uploads?name=private")
+            _ = try await Team(api).open("name=private")
             let peer = api.daemon.peer
             try await peer.driver.perform(.setCapacity(peer.id, byteCount: 1000))
             try await peer.driver.perform(.setMode(.readOnly, isOn: true))
@@ -97,7 +97,7 @@ import Testing
         try await run(quota: 1 << 20) { api in
             func capacities() async throws -> [CapacityDocument] {
                 let plan = try await api.send(
-                    .post, "/plans", as: "ml", body: "{\"file_bytes\":[],\"change\":{}}")
+                    .post, "/plans", as: "ml", body: "{\"file_bytes\":[]}")
                 let found = [
                     try plan.json(PlanAnswer.self).capacity, try await report(api).capacity,
                 ]

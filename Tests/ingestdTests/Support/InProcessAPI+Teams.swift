@@ -30,13 +30,14 @@ extension InProcessAPI {
     }
 
     /// Empties and marks every file of the shards that `GET path` lists, and returns those shards.
+    /// The daemon must have no disks.
     @discardableResult
     func loseShards(listedAt path: String) async throws -> [String] {
         let listed = try await send(.get, path).json(IngestAPI.ShardTable.self).shards.map(\.cid)
         let peer = daemon.peer
         for cid in try listed.map({ try CID($0) }) {
             for copy in try await peer.driver.read({ $0.shard(cid)?.copies ?? [] }) {
-                let store = try #require(peer.storage.disks[copy.peer]).store
+                let store = peer.storage.store
                 for file in store.copies(of: cid).compactMap(store.path(of:)) {
                     try FileManager.default.setAttributes(
                         [.posixPermissions: 0o600], ofItemAtPath: file)
