@@ -17,6 +17,8 @@ struct RestrictedHealth {
         /// Some of its data is compressed, which the observer cannot read.
         var lacksDecompression = false
         var quota: RemainingQuota?
+        /// What holds the quota if that is used up, and otherwise the space.
+        var idleData = IdleData()
     }
 
     private let model: HealthModel
@@ -148,20 +150,21 @@ struct RestrictedHealth {
                 "\(uploads) with default options are rejected for lack of "
                     + (failure.lacksSpace ? "free space" : "servers or disks"),
                 remedy: failure.lacksSpace
-                    ? "\(Self.waysToFreeSpace), or ask an operator for more capacity"
+                    ? "\(waysToFreeSpace), or ask an operator for more capacity"
                     : "tell an operator\(outage)")
         }
         if visible.quota?.isUsedUp == true {
             add(
                 .noCapacity, "uploads are rejected because the quota is used up",
-                remedy: "\(Self.waysToFreeSpace), or ask an operator for a larger quota")
+                remedy: "\(waysToFreeSpace), or ask an operator for a larger quota")
         }
         return issues
     }
 
-    private static let waysToFreeSpace =
-        "remove the uploads (`ingest-cli uploads`), drafts (`ingest-cli draft ls`) and versions that "
-        + "your team no longer needs"
+    private var waysToFreeSpace: String {
+        (visible.idleData.text.map { "\($0); otherwise " } ?? "")
+            + "remove the versions and drafts that your team no longer needs"
+    }
 }
 
 extension RestrictedHealth.Visible {

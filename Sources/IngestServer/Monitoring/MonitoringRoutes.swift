@@ -62,9 +62,14 @@ struct MonitoringRoutes: Sendable {
         let totals = try await VisibleTotals(in: view)
         let survey = try await totals.survey(offline: view.offline)
         let draftCount = try await totals.userDraftCount()
-        let visible = try await view.read {
+        var visible = try await view.read {
             RestrictedHealth.Visible(
                 survey, userDraftCount: draftCount, of: cluster, for: token, in: $0)
+        }
+        let lacksQuota = visible.quota?.isUsedUp == true
+        if lacksQuota || cluster.placementFailure != nil {
+            visible.idleData = try await monitor.idleData(
+                holding: lacksQuota ? .quota : .space, for: token)
         }
         return RestrictedHealth(cluster, visible: visible).report
     }

@@ -194,9 +194,11 @@ import Testing
         let text = route.pattern.text
         var queries = [
             "", "name=lab-data", "name=lab-new", "keep-for=1h", "keep-last=1", "to=ml-taken",
-            "for=1h", "meta-k=v", "update=true&meta-k=v", "update=true&name=ml-taken", "version=3",
+            "for=1h", "meta-k=v", "update=true&meta-k=v", "version=3",
             "arg=\(root)", "arg=\(root)&name=lab-data", "name=lab-data&meta-k=v", "owner=lab",
         ]
+        // Other routes would take this for a permitted write to `ml-taken`.
+        if text.hasPrefix("/pins/") { queries.append("update=true&name=ml-taken") }
         if text.hasPrefix("/edits") || text.hasPrefix("/drafts") {
             queries += ["path=f", "from=f&to=g", "from=lab-data/f&to=g", "draft=s3"].flatMap {
                 ["name=lab-data&\($0)", "name=lab-data&owner=lab&\($0)"]

@@ -9,7 +9,7 @@ import Testing
 /// The token `ml` writes `ml-*`, and reads `shared`.
 @Suite(.serialized) struct RestrictedHealthTests {
     /// What a remedy may recommend to a restricted token with the read scope.
-    private static let permitted = ["status NAME --", "uploads`", "draft ls`"]
+    private static let permitted = ["status NAME --", "uploads abort", "draft discard"]
 
     private func run(quota: Int? = nil, _ body: (InProcessAPI) async throws -> Void) async throws {
         try await InProcessAPI.run {
