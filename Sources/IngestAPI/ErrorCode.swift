@@ -144,7 +144,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .badEncoding: "The compressed body is corrupt"
         case .badArchive: "The archive cannot be unpacked"
         case .badCAR: "The CAR is malformed or incomplete"
-        case .badCID: "Not a CID"
+        case .badCID: "Unknown dataset or invalid CID"
         case .badPeerID: "Not a peer ID"
         case .badJSON: "The JSON body is malformed"
         case .badPath: "A path in the upload cannot be stored"

@@ -2,14 +2,19 @@ import IngestAPI
 
 extension ServiceClient {
     /// The daemon's health assessment, or `nil` if the daemon predates health reports.
-    package func healthReport() async throws -> HealthReport? {
+    package func healthReport(inServerTerms: Bool = false) async throws -> HealthReport? {
         do {
-            let report: HealthReport = try await get(APIPath.healthReport)
+            let report: HealthReport = try await get(
+                APIPath.healthReport, inServerTerms ? [HealthReport.serverTerms] : [])
             return report
         } catch ClientError.refused(let document) where document.type == ErrorCode.pathUnknown.type
         {
             return nil
         }
+    }
+
+    package func connections() async throws -> ConnectionsDocument {
+        try await get(ConnectionsDocument.path)
     }
 
     /// Empty if the daemon predates the route.

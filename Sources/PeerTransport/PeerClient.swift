@@ -121,6 +121,14 @@ package final class PeerClient: PeerNetwork {
         return try JSONDecoder().decode(ClusterInfo.self, from: Data(bytes.readableBytesView))
     }
 
+    package func links(of member: PeerID, from peer: PeerRecord, timeout: Duration) async throws
+        -> [PeerLink]
+    {
+        let bytes = try await call(
+            .links(of: member), on: peer, timeout: timeout, limit: Self.answerByteCountLimit)
+        return try JSONDecoder().decode([PeerLink].self, from: Data(bytes.readableBytesView))
+    }
+
     package func finishRecovery(on peer: PeerRecord) async throws {
         _ = try await call(.finishRecovery, on: peer, timeout: Self.patience, limit: 64)
     }

@@ -1,5 +1,6 @@
 import Multiformats
 import Pinset
+import ShardPlanner
 
 /// Why a recovery does not begin.
 package enum RecoveryError: Error, CustomStringConvertible {
@@ -46,7 +47,8 @@ package enum RecoveryError: Error, CustomStringConvertible {
             "\(path) has shard files, which only a daemon without disks can take over; collect them "
                 + "in a new data directory"
         case .noSpace(let directory, let free, let needed):
-            "\(directory) has \(free) bytes of free space, and a recovery needs at least \(needed); free "
+            "\(directory) has \(ByteCountText.text(free)) of free space, and a recovery needs at "
+                + "least \(ByteCountText.text(needed)); free "
                 + "some space, for example in former-state-N, and retry. Nothing was changed"
         }
     }

@@ -19,6 +19,7 @@ struct PeerRequestTests {
         let stream = ShardTransfer(
             upload: upload, number: 3, framing: .stream, allocationVersion: 5, attempt: 7,
             minimumIndex: index)
+        let peer = try PeerID(publicKey: [UInt8](repeating: 1, count: 32))
         let cases: [(PeerRequest, String)] = [
             (.clusterInfo, "GET /peer/cluster"), (.state, "GET /peer/state"),
             (.appliedIndex, "GET /peer/applied"), (.signReceipt, "POST /peer/receipts"),
@@ -29,7 +30,7 @@ struct PeerRequestTests {
                 "PUT \(Self.uploadPath)/shards/3?shard=\(cid)&blocks=4&version=5&index=9"
             ),
             (.store(stream), "PUT \(Self.uploadPath)/streams/3?version=5&index=9&attempt=7"),
-            (.read, "POST /peer/reads"),
+            (.read, "POST /peer/reads"), (.links(of: peer), "GET /peer/links/\(peer)"),
         ]
         for (request, line) in cases {
             #expect("\(request.method) \(request.target)" == line)

@@ -12,8 +12,22 @@ package enum PeerProbe: Equatable, Sendable {
     /// After a crash, the lease of the previous process keeps a peer recorded as up.
     package static let starting = unreachable(cause: "it is starting")
 
+    package static let refusedCause = "connection refused"
+    package static let timeoutCause = "timed out"
+
     package var failure: String? {
         if case .unreachable(let cause) = self { cause } else { nil }
+    }
+
+    /// The HTTP client describes the common causes in its own jargon.
+    static func cause(of error: any Error) -> String {
+        guard case PeerError.unreachable(_, let cause) = error else { return "\(error)" }
+        let plain = [
+            ("Connection refused", refusedCause), ("Timeout", timeoutCause),
+            ("deadlineExceeded", timeoutCause),
+            ("sslError", "the TLS handshake failed, so it may use another cluster secret"),
+        ]
+        return plain.first { cause.contains($0.0) }?.1 ?? cause
     }
 }
 
@@ -42,7 +56,7 @@ extension LivenessMonitor {
         }
     }
 
-    private static func probe(
+    static func probe(
         _ member: PeerRecord, through client: any PeerNetwork, timeout: Duration
     ) async -> PeerProbe {
         do {
@@ -52,16 +66,8 @@ extension LivenessMonitor {
             return .reachable(
                 clockOffsetMilliseconds: Int64(clamping: info.time) - Int64(clamping: local),
                 disk: info.disk)
-        } catch PeerError.unreachable(_, let cause) {
-            // The HTTP client describes the common causes in its own jargon.
-            let plain = [
-                ("Connection refused", "connection refused"), ("Timeout", "timed out"),
-                ("deadlineExceeded", "timed out"),
-                ("sslError", "the TLS handshake failed, so it may use another cluster secret"),
-            ]
-            return .unreachable(cause: plain.first { cause.contains($0.0) }?.1 ?? cause)
         } catch {
-            return .unreachable(cause: "\(error)")
+            return .unreachable(cause: PeerProbe.cause(of: error))
         }
     }
 }

@@ -17,8 +17,9 @@ struct ClusterHealthRoutes: Sendable {
             Route(.get, "/health", scopes: [], freshness: .local, availability: .always) { _ in
                 Response(status: .noContent)
             },
-            Route(.get, "/health/graph", scopes: [.read]) { _ in
-                try .json(ConnectionGraph(await monitor.reachability(refresh: true)))
+            Route(.get, "/health/graph", scopes: [.read], freshness: .local) { _ in
+                let members = try await monitor.members()
+                return try .json(ConnectionGraph(await monitor.connections(), members: members))
             },
             Route(.get, "/health/alerts", scopes: [.read], freshness: .local) { _ in
                 try .json(await alerts())
@@ -99,7 +100,7 @@ private struct PeerMetric: Encodable {
     }
 }
 
-/// The connections that the responding peer has probed. An online peer is its own IPFS node, and
+/// The connections that work. A peer that responds is its own IPFS node, and
 /// the client draws a peer without one as failed.
 private struct ConnectionGraph: Encodable {
     let observer: String
@@ -118,15 +119,16 @@ private struct ConnectionGraph: Encodable {
         case ipfsLinks = "ipfs_links"
     }
 
-    init(_ observed: HealthObservations) {
-        observer = observed.observer.description
-        let offline = observed.offline
-        for member in observed.members {
-            let id = member.peer.description
-            (names[id], trusted[id], links[id]) = (member.name, true, [])
-            if !offline.contains(member.peer) { (ipfsNodes[id], ipfsLinks[id]) = (id, []) }
+    init(_ connections: ConnectionsDocument, members: [PeerRecord]) {
+        observer = connections.observer
+        for member in members { names[member.peer.description] = member.name }
+        for server in connections.servers {
+            trusted[server.id] = true
+            links[server.id] = (server.links ?? [:]).filter(\.value.works).keys.sorted()
         }
-        let reached = Set(ipfsNodes.keys).subtracting([observer])
-        links[observer] = reached.sorted()
+        for id in [observer] + links.values.joined() {
+            ipfsNodes[id] = id
+            ipfsLinks[id] = []
+        }
     }
 }

@@ -26,6 +26,7 @@ struct HealthMonitor: Sendable {
     private let requiresUniqueNames: Bool
     private let tokenFileFailure: @Sendable () -> String?
     private let peerProbe: SharedProbe<[PeerID: PeerProbe]>
+    private let connectionProbe: SharedProbe<ConnectionsDocument>
     private let quorumProbe: SharedProbe<Bool>
     private let voterProbe: SharedProbe<HealthObservations.Voters>
     private let storageProbe: SharedProbe<EtcdStorageStatus?>
@@ -51,6 +52,13 @@ struct HealthMonitor: Sendable {
         peerProbe = SharedProbe(
             isSuccess: { $0.values.allSatisfy { $0.failure == nil } },
             load: { try await liveness.probeMembers(timeout: Self.timeout) })
+        connectionProbe = SharedProbe(
+            isSuccess: \.connected,
+            load: {
+                let survey = try await liveness.connectionSurvey()
+                return ConnectionsDocument(
+                    observer: localID, members: survey.members, reports: await survey.reports())
+            })
         quorumProbe = SharedProbe(
             isSuccess: { $0 },
             load: {
@@ -117,6 +125,22 @@ struct HealthMonitor: Sendable {
             }
         }
         return observed
+    }
+
+    func members() async throws -> [PeerRecord] { try await driver.read { $0.members } }
+
+    /// Rewords a report for terminals and the web UI.
+    func inServerTerms(_ report: HealthReport) async throws -> HealthReport {
+        let members = try await members()
+        let hosts = members.compactMap(\.host)
+        return report.inServerTerms(
+            peersAreServers: Set(hosts).count == hosts.count,
+            names: members.map(\.name) + hosts + members.compactMap(\.zone))
+    }
+
+    /// Makes every member probe the others.
+    func connections() async throws -> ConnectionsDocument {
+        try await connectionProbe.value(refresh: true)
     }
 
     /// Whether the log has responded recently.

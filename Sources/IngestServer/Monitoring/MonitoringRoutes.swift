@@ -45,7 +45,14 @@ struct MonitoringRoutes: Sendable {
             ) { _ in try .json(KuboVersionDocument()) },
             Route(
                 .get, "/health/report", scopes: [.read], freshness: .local, traits: .filtersByToken
-            ) { try .json(await report(for: $0.token)) },
+            ) { call in
+                let found = try await report(for: call.token)
+                let rewords = try call.query().contains(HealthReport.serverTerms)
+                return try .json(rewords ? await monitor.inServerTerms(found) : found)
+            },
+            Route(.get, ConnectionsDocument.path, scopes: [.read], freshness: .local) { _ in
+                try .json(await monitor.connections())
+            },
             Route(.get, "/metrics", scopes: [.metrics], freshness: .local, availability: .always) {
                 _ in
                 .text(

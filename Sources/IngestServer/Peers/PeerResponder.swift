@@ -82,6 +82,8 @@ package struct PeerResponder: HTTPResponder {
             info.isStarting = peer.phase == .starting
             info.clockLag = peer.clock.local.knownLagMilliseconds
             return try .json(info)
+        case .links(let member):
+            return try .json(await peer.liveness.connectionSurvey().links(of: member))
         case .finishRecovery:
             try await peer.finishRecovery()
             return Self.ok(ByteBuffer())

@@ -317,7 +317,7 @@ struct AddRoute: Sendable {
             guard trailers != nil || !needsEnd else {
                 throw Problem(
                     .badRequest,
-                    "the connection closed after \(declared.byteCount) bytes, so nothing was stored; "
+                    "the connection closed after \(ByteCountText.text(declared.byteCount)), so nothing was stored; "
                         + "send the request again")
             }
             try declared.verify(trailers: trailers ?? [:])

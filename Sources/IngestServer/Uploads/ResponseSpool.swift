@@ -1,4 +1,5 @@
 import NIOCore
+import ShardPlanner
 import Spill
 import Synchronization
 
@@ -52,7 +53,7 @@ final class ResponseSpool: Sendable {
         guard file.byteCount < queue.fileByteLimit else {
             throw Problem(
                 .bodyTooLarge,
-                "the buffered response exceeds \(queue.fileByteLimit) bytes; use shorter paths, or "
+                "the buffered response exceeds \(ByteCountText.text(Int(clamping: queue.fileByteLimit))); use shorter paths, or "
                     + "a resumable upload, which returns only the root")
         }
         _ = try queue.memory.withUnsafeBytes { try file.append($0) }

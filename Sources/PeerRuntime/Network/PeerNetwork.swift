@@ -29,6 +29,8 @@ package protocol PeerNetwork: Sendable {
     func appliedIndex(of peer: PeerRecord, within timeout: Duration) async throws -> LogIndex
     func clusterInfo(of peer: PeerRecord, timeout: Duration) async throws -> ClusterInfo
     func clusterInfo(at address: String) async throws -> ClusterInfo
+    func links(of member: PeerID, from peer: PeerRecord, timeout: Duration) async throws
+        -> [PeerLink]
     func finishRecovery(on peer: PeerRecord) async throws
     func saveRecord(_ id: UploadID, asOf index: LogIndex, on peer: PeerRecord) async throws
     func auditEntries(after position: AuditPosition, of peer: PeerID, at address: String)

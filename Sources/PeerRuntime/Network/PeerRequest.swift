@@ -7,6 +7,9 @@ import ShardStorage
 package enum PeerRequest: Equatable, Sendable {
     /// Responds with `ClusterInfo` as JSON.
     case clusterInfo
+    /// Makes a member probe all others. Responds with its `PeerLink`s as JSON. A peer passes the request
+    /// on if it names another member. Since release 0.9.0.
+    case links(of: PeerID)
     /// Responds with a snapshot of the replicated state.
     case state
     /// Responds with a page of the audit trail, which is empty at its end.
@@ -35,7 +38,7 @@ package enum PeerRequest: Equatable, Sendable {
 
     package var method: String {
         switch self {
-        case .clusterInfo, .state, .audit, .appliedIndex, .block: "GET"
+        case .clusterInfo, .links, .state, .audit, .appliedIndex, .block: "GET"
         case .signReceipt, .read, .finishRecovery, .saveRecord, .write: "POST"
         case .store: "PUT"
         case .forwarded(let method, _): method
@@ -46,6 +49,7 @@ package enum PeerRequest: Equatable, Sendable {
     package var target: String {
         switch self {
         case .clusterInfo: "/peer/cluster"
+        case .links(let peer): "/peer/links/\(peer)"
         case .state: "/peer/state"
         case .audit(let position): "/peer/audit/\(position)"
         case .appliedIndex: "/peer/applied"
@@ -83,7 +87,7 @@ package enum PeerRequest: Equatable, Sendable {
     /// Whether a restarted peer serves the request while it waits for quorum.
     package var isServedWithoutQuorum: Bool {
         switch self {
-        case .clusterInfo, .block, .read: true
+        case .clusterInfo, .links, .block, .read: true
         case .state, .audit, .appliedIndex, .signReceipt, .store, .finishRecovery, .saveRecord,
             .write, .forwarded:
             false
@@ -103,6 +107,8 @@ package enum PeerRequest: Equatable, Sendable {
         guard words.count >= 2, words[0] == "peer" else { throw .unknown }
         switch (method, words[1], words.count) {
         case ("GET", "cluster", 2): self = .clusterInfo
+        case ("GET", "links", 3):
+            do { self = .links(of: try PeerID(words[2])) } catch { throw .invalid("peer") }
         case ("GET", "state", 2): self = .state
         case ("GET", "audit", 3):
             guard let position = AuditPosition(words[2]) else { throw .invalid("position") }

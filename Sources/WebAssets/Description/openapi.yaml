@@ -2031,10 +2031,54 @@ paths:
       summary: Get the cluster's health as this peer observes it. Works without quorum.
       description: For a token that is restricted to datasets, the report covers only those and uploads, and its capacity ends at the owner's quota.
       security: [{token: [read]}]
+      parameters:
+        - name: terms
+          in: query
+          description: Word the summary and the notes as terminals and the web UI show them.
+          schema: {type: string, enum: [server]}
       responses:
         "200":
           description: The report. The status is 200 even if the cluster is unhealthy.
           content: {application/json: {schema: {$ref: '#/components/schemas/HealthReport'}}}
+        4XX: *failure
+        5XX: *unable
+  /health/connections:
+    get:
+      tags: [service]
+      operationId: healthConnections
+      summary: Make every server probe the others. Works without quorum.
+      security: [{token: [read]}]
+      responses:
+        "200":
+          description: The probes. The status is 200 even if some have failed.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [observer, servers, connected, findings]
+                properties:
+                  observer: {type: string, description: The ID of the responding peer.}
+                  connected: {type: boolean, description: No probe has failed.}
+                  findings: {type: array, items: {type: string}, description: The result in sentences.}
+                  servers:
+                    type: array
+                    items:
+                      type: object
+                      required: [id, name, address]
+                      properties:
+                        id: {type: string}
+                        name: {type: string}
+                        address: {type: string}
+                        links:
+                          type: object
+                          description: Its probes by peer ID. Absent if it is unreachable, or has release 0.8.0 or older.
+                          additionalProperties:
+                            type: object
+                            required: [state]
+                            properties:
+                              state: {type: string, enum: [ok, refused, timeout, failed]}
+                              microseconds: {type: integer, description: The round trip of one request.}
+                              cause: {type: string}
         4XX: *failure
         5XX: *unable
   /health:
@@ -2047,7 +2091,7 @@ paths:
     get:
       tags: [service]
       operationId: healthGraph
-      summary: Get this peer's connections in ipfs-cluster's format.
+      summary: Get the connections between all peers in ipfs-cluster's format.
       security: [{token: [read]}]
       responses:
         "200":

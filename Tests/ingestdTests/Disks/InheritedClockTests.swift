@@ -126,6 +126,9 @@ private struct Clocks: PeerNetwork {
         return try JSONDecoder().decode(ClusterInfo.self, from: JSONEncoder().encode(info))
     }
 
+    func links(of member: PeerID, from peer: PeerRecord, timeout: Duration) throws -> [PeerLink] {
+        throw Unreachable()
+    }
     func isSilent(_ peer: PeerID) -> Bool { false }
     func send<Body: AsyncSequence & Sendable>(
         _ transfer: ShardTransfer, body: Body, to peer: PeerRecord
