@@ -28,7 +28,10 @@ struct HealthCommand: AsyncParsableCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            let report = try await service.withClient { try await $0.requireHealthReport() }
+            let isForPeople = Console.shared.outputIsTerminal && !service.isJSON
+            let report = try await service.withClient {
+                try await $0.requireHealthReport(inServerTerms: isForPeople)
+            }
             for issue in report.issues where service.isJSON {
                 try service.report(
                     [
@@ -123,8 +126,8 @@ extension ServiceClient {
         }
     }
 
-    func requireHealthReport() async throws -> HealthReport {
-        if let report = try await healthReport() { return report }
+    func requireHealthReport(inServerTerms: Bool = false) async throws -> HealthReport {
+        if let report = try await healthReport(inServerTerms: inServerTerms) { return report }
         throw CommandOutcome(
             .refused,
             "the daemon at \(address) is too old to report its health; upgrade it, select an "

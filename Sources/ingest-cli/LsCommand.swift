@@ -3,13 +3,16 @@ import FileImport
 import IngestAPI
 import IngestClient
 import Multiformats
+import ShardPlanner
 
 struct LsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List a directory of a dataset.",
         discussion: """
-            Each line shows an entry's CID, the size of its DAG in bytes, and its name. With \
-            --recursive, it shows the size of a file's content and its path, sorted by path. \
+            A terminal shows the size and the name of each entry. Directories end with a slash.
+
+            In a pipe, each line has an entry's CID, the size of its DAG in bytes, and its name. With \
+            --recursive, it has the size of a file's content and its path, sorted by path. \
             Directories then end with a slash and have size 0.
 
             Examples:
@@ -22,19 +25,42 @@ struct LsCommand: AsyncParsableCommand {
         help: ArgumentHelp("Dataset name or CID, with an optional path.", valueName: "root[/path]"))
     var content: RawArgument
 
-    @Flag(name: .shortAndLong, help: "List the whole tree, with the files' own sizes.")
+    @Flag(name: .shortAndLong, help: "List the whole tree.")
     var recursive = false
+
+    @Flag(help: "Show CIDs on a terminal too.")
+    var cids = false
 
     @OptionGroup var rootOptions: RootOptions
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
+    /// Fits `1023.9 MiB`.
+    private static let sizeWidth = 10
+
     func run() async throws {
         try await service.withClient { client in
             let path = try await ContentPath(content, owner: rootOptions.owner, client)
-            guard recursive else { return try await path.list(client, visit: print) }
+            let isForPeople = Console.shared.outputIsTerminal && !service.isJSON
+            guard recursive || isForPeople else { return try await path.list(client, visit: print) }
             try await Download(path, client, ProgressMeter(), notify: Console.notify)
-                .listTree(name: path.lastName, print)
+                .listTree(name: path.lastName, recursive: recursive, isForPeople ? show : print)
         }
+    }
+
+    /// The columns have fixed widths, so that a large tree is not held in memory.
+    private func show(_ entry: TreeEntry) throws {
+        let size =
+            switch entry.kind {
+            case .file: ByteCountText.text(entry.byteCount)
+            case .directory: "-"
+            case .symlink: "symlink"
+            case .unknown: "unreadable"
+            }
+        let blanks = String(repeating: " ", count: max(0, Self.sizeWidth - size.count))
+        let start = (cids ? "\(entry.cid) " : "") + blanks + size + "  "
+        let end = entry.kind == .directory ? "/" : ""
+        try Console.shared.printLine(
+            Array(start.utf8) + RawPath(names: entry.path).bytes + end.utf8)
     }
 
     private func print(_ entry: TreeEntry) throws {

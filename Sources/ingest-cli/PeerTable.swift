@@ -13,9 +13,7 @@ enum PeerTable {
             "VOTER",
         ])
         table.rightAligned = [2, 3, 4, 5]
-        table.terminalLayout = TerminalLayout(
-            columns: ["PEER", "STATE", "CAPACITY", "USED", "FREE", "VOTER"],
-            extras: ["HOST", "ADDRESS", "ZONE", "RESERVED"], elastic: ["PEER"])
+        table.terminalLayout = layout(for: peers)
         let sorted = peers.sorted { ($0.peername, $0.id) < ($1.peername, $1.id) }
         for peer in sorted {
             guard let storage = peer.storage else {
@@ -28,9 +26,9 @@ enum PeerTable {
             let sizes = [
                 storage.capacityBytes, storage.usedBytes, storage.reservedBytes, storage.freeBytes,
             ].map { ByteCountText.text(Int(clamping: $0)) }
-            let addresses = peer.addresses.joined(separator: " ")
+            let addresses = peer.addresses.map(shown).joined(separator: " ")
             let place = [storage.zone ?? "", storage.host ?? "", addresses, voter]
-            table.add([peerText(peer.id, peer.peername), state(of: peer, storage)] + sizes + place)
+            table.add([peerText(peer.id, peer.peername), peer.shownState] + sizes + place)
         }
         try table.print()
         for peer in sorted {
@@ -40,9 +38,21 @@ enum PeerTable {
         }
     }
 
-    private static func state(of peer: PeerDocument, _ storage: PeerDocument.Storage) -> String {
-        if storage.isSpare == true { return "drained" }
-        // While most voters are down, nobody can agree on who else is.
-        return peer.error.isEmpty ? storage.state : "unreachable"
+    /// A terminal gets `one:9096`, as in the settings, for `/dns/one/tcp/9096`.
+    private static func shown(_ address: String) -> String {
+        let parts = address.split(separator: "/")
+        guard Console.shared.outputIsTerminal, parts.count == 4 else { return address }
+        return (parts[0] == "ip6" ? "[\(parts[1])]" : parts[1]) + ":\(parts[3])"
+    }
+
+    private static func layout(for peers: [PeerDocument]) -> TerminalLayout {
+        let names = peers.shareServers ? ["HOST", "PEER"] : ["PEER"]
+        let zone = peers.contains { $0.storage?.zone != nil } ? ["ZONE"] : []
+        let voter = peers.contains { $0.isVoter != nil } ? ["VOTER"] : []
+        let address = peers.contains { !$0.addresses.isEmpty } ? ["ADDRESS"] : []
+        return TerminalLayout(
+            columns: names + zone + ["STATE", "CAPACITY", "FREE"] + voter,
+            extras: address + ["USED", "RESERVED"], elastic: names + zone, kept: address,
+            titles: [names[0]: "SERVER", "CAPACITY": "RAW SIZE", "FREE": "RAW FREE"])
     }
 }

@@ -6,21 +6,22 @@ import Multiformats
 struct PeersCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "peers",
-        abstract: "List, drain and remove peers.",
+        abstract: "List, check, drain and remove servers.",
         discussion: """
             Examples:
               ingest-cli peers
+              ingest-cli peers connections
               ingest-cli peers drain peer3
             """,
         subcommands: [
             List.self, Remove.self, Drain.self, Undrain.self, SafeToStop.self, Maintenance.self,
-            Demote.self,
+            Demote.self, Connections.self,
         ],
         defaultSubcommand: List.self)
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "ls", abstract: "List peers with their state, capacity and address.",
+            commandName: "ls", abstract: "List servers with their state, capacity and address.",
             discussion: """
                 VOTER shows whether a peer votes in etcd. It is "-" for a standalone daemon, with an \
                 external etcd, or if no etcd member responds.
@@ -125,9 +126,10 @@ struct PeersCommand: AsyncParsableCommand {
             _ done: String, _ body: (ServiceClient, String) async throws -> Void
         ) async throws {
             try await service.withClient { client in
-                let peer = try await client.peerID(peer)
-                try await body(client, peer)
-                try service.report(["peer": peer, "done": done], as: "\(done) \(peer)")
+                let id = try await client.peerID(peer)
+                try await body(client, id)
+                let shown = Console.shared.outputIsTerminal ? peer : id
+                try service.report(["peer": id, "done": done], as: "\(done) \(shown)")
             }
         }
     }

@@ -117,6 +117,9 @@ extension PinCommand {
             }
             var table = TextTable(["JOB", "ROOT", "NAME", "STATE", "BLOCKS", "SIZE", "ERROR"])
             table.rightAligned = [4, 5]
+            table.terminalLayout = TerminalLayout(
+                columns: ["JOB", "NAME", "STATE", "SIZE"], extras: ["BLOCKS", "ROOT"],
+                elastic: ["NAME"], detail: "ERROR", kept: ["ROOT"])
             for job in jobs {
                 table.add([
                     job.id, job.cid, job.name, job.state.rawValue, "\(job.blocks)",

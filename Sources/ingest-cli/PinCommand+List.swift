@@ -98,6 +98,10 @@ extension PinCommand {
         private static func table(_ pins: [GlobalPinInfo]) -> TextTable {
             var table = TextTable(["CID", "CREATED", "SIZE", "REPLICAS", "HEALTH", "OWNER", "NAME"])
             table.rightAligned = [2]
+            table.terminalLayout = TerminalLayout(
+                columns: ["NAME", "OWNER", "SIZE", "REPLICAS", "HEALTH"],
+                extras: ["CREATED", "CID"],
+                elastic: ["NAME", "OWNER"], kept: ["CID"], titles: ["REPLICAS": "REDUNDANCY"])
             for pin in pins {
                 let size: String? = pin.size.map { ByteCountText.text(Int(clamping: $0)) }
                 let health: String? = pin.health.map { "\($0)" }
@@ -124,6 +128,9 @@ extension PinCommand {
     static func show(_ pin: PinDocument, asJSON: Bool) throws {
         if asJSON { return try Console.shared.printLine(JSONBody.encode(pin)) }
         let copies = "\(pin.replicationFactorMin) to \(pin.replicationFactorMax)"
+        let shardSize =
+            Console.shared.outputIsTerminal
+            ? ByteCountText.text(Int(clamping: pin.shardSize)) : "\(pin.shardSize)"
         let rows: [(label: String, value: String)] = [
             ("cid", pin.cid),
             ("type", pin.type.rawValue),
@@ -132,7 +139,7 @@ extension PinCommand {
             ("copies", pin.erasure == nil ? copies : ""),
             ("allocations", pin.userAllocations.joined(separator: " ")),
             ("peers", pin.allocations.joined(separator: " ")),
-            ("shard size", pin.shardSize == 0 ? "" : "\(pin.shardSize)"),
+            ("shard size", pin.shardSize == 0 ? "" : shardSize),
             ("reference", pin.reference ?? ""),
             ("created", "\(pin.timestamp)"),
             ("expires", pin.expireAt?.description ?? ""),

@@ -29,7 +29,7 @@ enum PlacementGraph {
         return lines + ["}"]
     }
 
-    private static func quoted(_ text: String) -> String {
+    static func quoted(_ text: String) -> String {
         let escaped = text.flatMap { character -> [Character] in
             switch character {
             case "\"", "\\": ["\\", character]

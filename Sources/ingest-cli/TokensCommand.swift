@@ -39,7 +39,8 @@ struct TokensCommand: AsyncParsableCommand {
             table.rightAligned = [4, 8, 9]
             table.terminalLayout = TerminalLayout(
                 columns: ["TOKEN", "NAME", "FOR", "USED", "QUOTA"],
-                extras: ["UNTIL", "DATASETS", "LABEL", "OWNER", "REMOVED"], elastic: ["NAME"])
+                extras: ["DATASETS", "LABEL", "UNTIL", "OWNER", "REMOVED"], elastic: ["NAME"],
+                kept: ["DATASETS", "LABEL", "UNTIL"])
             for token in tokens {
                 table.add([
                     token.id, token.name, token.scopes.joined(separator: ","),

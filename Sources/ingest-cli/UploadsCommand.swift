@@ -37,7 +37,7 @@ struct UploadsCommand: AsyncParsableCommand {
                 table.terminalLayout = TerminalLayout(
                     columns: ["NAME", "UPLOAD", "PROGRESS", "ACTIVITY"],
                     extras: ["OPENED", "SEALED", "OWNER", "COORDINATOR"],
-                    elastic: ["NAME"])
+                    elastic: ["NAME"], titles: ["COORDINATOR": "SERVER"])
                 for upload in uploads {
                     table.add([
                         upload.id, upload.name, upload.opened.description,

@@ -25,6 +25,8 @@ struct WorkersCommand: AsyncParsableCommand {
         }
         var table = TextTable(["WORKER", "STATE", "BACKLOG", "DONE", "ERRORS", "PROGRESS"])
         table.rightAligned = [2, 3, 4]
+        table.terminalLayout = TerminalLayout(
+            columns: ["WORKER", "STATE", "BACKLOG", "DONE", "ERRORS", "PROGRESS"])
         for worker in workers {
             table.add([
                 worker.name, worker.state, "\(worker.backlog)", "\(worker.completed)",

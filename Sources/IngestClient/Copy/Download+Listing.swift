@@ -4,6 +4,8 @@ import Multiformats
 package struct TreeEntry: Equatable, Sendable {
     package enum Kind: UInt8, Sendable {
         case file, directory, symlink
+        /// Unreadable, or not UnixFS.
+        case unknown
     }
 
     package let path: [[UInt8]]
@@ -17,11 +19,16 @@ extension Download {
     /// Reports all entries below a directory, sorted by path, or else the file itself as `name`.
     ///
     /// The size of a single-block file is taken from its link or its first bytes, and not verified.
-    package func listTree(name: [UInt8], _ visit: (TreeEntry) throws -> Void) async throws {
+    ///
+    /// - Parameter recursive: Otherwise, subdirectories are not entered, and an entry that cannot be
+    ///   read is reported as `unknown`.
+    package func listTree(
+        name: [UInt8], recursive: Bool = true, _ visit: (TreeEntry) throws -> Void
+    ) async throws {
         guard item.node.isDirectory else { return try visit(Self.describe(item, at: [name])) }
         let log = PathLog()
-        try await list(
-            item, at: [], TreeTraversal(streams: streams, selection: EntrySelection()), log)
+        let traversal = TreeTraversal(streams: streams, selection: EntrySelection())
+        try await list(item, at: [], recursive: recursive, traversal, log)
         try log.replay { path, cursor in
             guard let kind = TreeEntry.Kind(rawValue: try cursor.byte()) else {
                 throw ByteCursorError()
@@ -32,10 +39,9 @@ extension Download {
     }
 
     private func list(
-        _ directory: UnixFSItem, at path: [[UInt8]], _ traversal: TreeTraversal, _ log: PathLog
-    )
-        async throws
-    {
+        _ directory: UnixFSItem, at path: [[UInt8]], recursive: Bool, _ traversal: TreeTraversal,
+        _ log: PathLog
+    ) async throws {
         let visit = TreeTraversal.Visit(path: path, scope: .complete) { entry, _ in
             let link = entry.link
             let found: TreeEntry
@@ -48,9 +54,17 @@ extension Download {
                     path: entry.path, kind: leaf.isSymlink ? .symlink : .file, cid: link.cid,
                     byteCount: leaf.byteCount)
             } else {
-                let item = try await traversal.item(link.cid, nil)
-                found = Self.describe(item, at: entry.path)
-                if item.node.isDirectory { try await list(item, at: entry.path, traversal, log) }
+                do {
+                    let item = try await traversal.item(link.cid, nil)
+                    if recursive, item.node.isDirectory {
+                        try await list(item, at: entry.path, recursive: true, traversal, log)
+                    }
+                    found = Self.describe(item, at: entry.path)
+                } catch
+                    where !recursive && (BlockFault(error) != nil || error is UnsupportedContent)
+                {
+                    found = TreeEntry(path: entry.path, kind: .unknown, cid: link.cid, byteCount: 0)
+                }
             }
             var payload = [found.kind.rawValue]
             payload.append(found.cid)

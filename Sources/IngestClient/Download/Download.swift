@@ -35,6 +35,7 @@ package struct Download: Sendable {
 
     /// The files and symlinks that were saved, and the bytes of their content.
     package var fileCount: Int { tally.fileCount.load(ordering: .relaxed) }
+    package var symlinkCount: Int { tally.symlinkCount.load(ordering: .relaxed) }
     package var byteCount: Int { tally.byteCount.load(ordering: .relaxed) }
 
     /// Sets the meter's total.

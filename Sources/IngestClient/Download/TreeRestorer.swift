@@ -32,10 +32,13 @@ final class TreeRestorer: Sendable {
     /// The files and symlinks that were saved, and the bytes of their content.
     final class Tally: Sendable {
         let fileCount = Atomic(0)
+        /// Included in `fileCount`.
+        let symlinkCount = Atomic(0)
         let byteCount = Atomic(0)
 
         func add(_ item: UnixFSItem) {
             fileCount.add(1, ordering: .relaxed)
+            if item.node.type == .symlink { symlinkCount.add(1, ordering: .relaxed) }
             if item.node.isFile { byteCount.add(item.node.fileByteCount, ordering: .relaxed) }
         }
     }

@@ -21,7 +21,7 @@ struct ReplicaWarning {
         guard !roots.isEmpty, pin.erasure == nil else { return nil }
         let peer = try await client.identity()
         guard peer.clusterPeers.count > 1 || peer.storage?.disks ?? 1 > 1 else { return nil }
-        let unit = peer.storage?.disks == nil ? "peer" : "disk"
+        let unit = peer.storage?.disks == nil ? "server" : "disk"
         var affected: [CID] = []
         do {
             // The pin decides, not the request: adding a root again keeps its replicas.

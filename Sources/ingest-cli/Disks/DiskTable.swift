@@ -16,10 +16,7 @@ struct DiskTable {
                 "FILES",
             ] + (showsEncryption ? ["ENCRYPTED"] : []))
         table.rightAligned = Set(5...10)
-        table.terminalLayout = TerminalLayout(
-            columns: ["PEER", "PATH", "STATE", "CAPACITY", "USE%", "ENCRYPTED"],
-            extras: ["FREE", "DISK", "FILES", "USED", "HOST", "RESERVED"],
-            elastic: ["PATH", "PEER"])
+        table.terminalLayout = layout
         for disk in disks {
             let peer = disk.peername.isEmpty ? "…\(disk.peer.suffix(8))" : disk.peername
             let place = [peer, disk.host ?? "", disk.path ?? "(data directory)"]
@@ -28,10 +25,11 @@ struct DiskTable {
                     + (showsEncryption ? [disk.encrypted ?? "unknown"] : []))
         }
         if disks.count > 1 {
+            let isTerminal = Console.shared.outputIsTerminal
             table.add(
                 [
-                    "total", "", "",
-                    disks.count.counting("disk") + (Console.shared.outputIsTerminal ? ", raw" : ""),
+                    isTerminal ? "" : "total", isTerminal ? "total" : "", "",
+                    disks.count.counting("disk") + (isTerminal ? ", raw" : ""),
                     "",
                 ] + Self.usage(of: disks)
                     + (showsEncryption ? [""] : []))
@@ -40,6 +38,18 @@ struct DiskTable {
             disk.fault.flatMap { $0.detail.isEmpty ? nil : "\(disk.name): \($0.detail)" }
         }
         return table.shownLines + faults.map { TerminalText.escaped($0) }
+    }
+
+    private var layout: TerminalLayout {
+        let servers = Dictionary(grouping: disks) { $0.host ?? $0.peer }
+        let sharesServers = servers.values.contains { Set($0.map(\.peer)).count > 1 }
+        let names = sharesServers ? ["HOST", "PEER"] : ["PEER"]
+        // Only its ID tells a failed disk from its replacement.
+        let hasNamesakes = Set(disks.map(\.name)).count < disks.count
+        return TerminalLayout(
+            columns: names + ["PATH", "STATE", "CAPACITY", "USE%", "ENCRYPTED"],
+            extras: ["DISK", "FREE", "FILES", "USED", "RESERVED"], elastic: ["PATH"] + names,
+            kept: hasNamesakes ? ["DISK"] : [], titles: [names[0]: "SERVER", "CAPACITY": "SIZE"])
     }
 
     private static func state(of disk: DiskDocument) -> String {

@@ -50,6 +50,9 @@ struct DraftCommand: AsyncParsableCommand {
                 "DATASET", "DRAFT", "OWNER", "CHANGES", "SIZE", "UPDATED", "HEALTH",
             ])
             table.rightAligned = [3, 4]
+            table.terminalLayout = TerminalLayout(
+                columns: ["DATASET", "DRAFT", "OWNER", "CHANGES", "SIZE", "HEALTH"],
+                extras: ["UPDATED"], elastic: ["DATASET", "DRAFT", "OWNER"])
             for draft in drafts {
                 table.add([
                     draft.dataset, draft.name, draft.ownerName ?? draft.owner ?? "-",

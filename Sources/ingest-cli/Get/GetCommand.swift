@@ -204,7 +204,7 @@ struct GetCommand: AsyncParsableCommand {
         if updating.dryRun { return }
         try report(
             download.item.cid, download.savedPath(destination), files: download.fileCount,
-            bytes: download.byteCount, since: start,
+            symlinks: download.symlinkCount, bytes: download.byteCount, since: start,
             deleted: updating.update ? deletedCount ?? 0 : nil, omissions
         )
     }
@@ -229,8 +229,9 @@ struct GetCommand: AsyncParsableCommand {
         try report(cid, destination.path, files: 1, bytes: byteCount, since: start)
     }
 
+    /// - Parameter files: Includes the symlinks, as scripts expect. A terminal counts files as `add` does.
     private func report(
-        _ cid: CID, _ path: RawArgument, files: Int, bytes: Int,
+        _ cid: CID, _ path: RawArgument, files: Int, symlinks: Int = 0, bytes: Int,
         since start: ContinuousClock.Instant, deleted: Int? = nil,
         _ omissions: OmissionReport? = nil
     ) throws {
@@ -242,7 +243,8 @@ struct GetCommand: AsyncParsableCommand {
         if Console.shared.errorIsTerminal, !service.isJSON {
             return Console.shared.printError(
                 "\(deleted == nil ? "saved" : "updated") \(path): "
-                    + TransferSummary.size(fileCount: files, byteCount: bytes)
+                    + TransferSummary.size(
+                        fileCount: files - symlinks, symlinkCount: symlinks, byteCount: bytes)
                     + " in \(TransferSummary.text(of: .now - start))"
                     + (deleted.map { "; \($0.grouped("path")) deleted" } ?? ""))
         }

@@ -101,7 +101,7 @@ struct ImportOutputFlags: ParsableArguments {
             patience: Self.patience, waitsForService: true, notify: Console.notify)
         var output = ProgressOutput(isWanted: progress)
         while !job.state.isFinal {
-            let peers = job.peers.isEmpty ? "" : " on \(job.peers.count.counting("peer"))"
+            let peers = job.peers.isEmpty ? "" : " on \(job.peers.count.counting("server"))"
             let text =
                 "\(job.state)\(peers)  \(Self.progressText(of: job))  \(Self.activityText(of: job) ?? "")"
             output.show(bar: { String(text.prefix($0)) }, line: { text })

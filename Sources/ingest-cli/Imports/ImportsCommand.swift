@@ -33,7 +33,8 @@ struct ImportsCommand: AsyncParsableCommand {
             table.rightAligned = [5, 6]
             table.terminalLayout = TerminalLayout(
                 columns: ["IMPORT", "DESTINATION", "STATE", "FAILED", "ACTIVITY"],
-                extras: ["FETCHED", "ERROR", "SOURCE", "KEPT"], elastic: ["DESTINATION"])
+                extras: ["FETCHED", "ERROR", "SOURCE", "KEPT"], elastic: ["DESTINATION"],
+                kept: ["SOURCE", "ERROR"])
             for job in jobs {
                 table.add([
                     job.id, job.source,

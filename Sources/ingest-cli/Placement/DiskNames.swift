@@ -78,7 +78,7 @@ struct DiskNames {
     }
 
     /// Puts `d2` before `d10`.
-    private static func sortKey(_ name: String) -> (Substring, Int, String) {
+    static func sortKey(_ name: String) -> (Substring, Int, String) {
         (name.prefix { !$0.isNumber }, name.count, name)
     }
 

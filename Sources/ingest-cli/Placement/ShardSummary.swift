@@ -167,7 +167,7 @@ struct ShardSummary {
                     $0.disks.count < $1.disks.count
                 }), disks.count > 1
             else {
-                return "its \(noun)s share a zone, or one is on a peer that its policy excludes"
+                return "its \(noun)s share a zone, or one is on a server that its policy excludes"
             }
             // A fragment that is being moved has two copies.
             let fragmentCount = Set(shard.peers.compactMap(\.fragment)).count

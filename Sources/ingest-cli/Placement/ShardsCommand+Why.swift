@@ -123,7 +123,10 @@ extension ShardsCommand {
         }
 
         static func table(of why: ShardWhy) -> TextTable {
-            var table = TextTable([why.chosenDisks == nil ? "PEER" : "DISK", "HOLDS IT", "VERDICT"])
+            let head = [why.chosenDisks == nil ? "PEER" : "DISK", "HOLDS IT", "VERDICT"]
+            var table = TextTable(head)
+            table.terminalLayout = TerminalLayout(
+                columns: head, elastic: [head[0], "VERDICT"], titles: ["PEER": "SERVER"])
             let (verdicts, chosen) = (
                 why.diskVerdicts ?? why.verdicts, why.chosenDisks ?? why.chosen
             )

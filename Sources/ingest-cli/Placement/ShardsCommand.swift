@@ -16,7 +16,9 @@ struct ShardsCommand: AsyncParsableCommand {
         subcommands: [List.self, Why.self], defaultSubcommand: List.self)
 
     static func print(erasure: String, _ tolerated: ToleratedFailures?) throws {
-        let condition = tolerated.map { "survives \($0)" } ?? "unavailable"
+        let condition =
+            tolerated.map { "survives \(Console.shared.outputIsTerminal ? $0.phrase : "\($0)")" }
+            ?? "unavailable"
         try Console.shared.printLine("erasure code \(erasure): \(condition)")
     }
 

@@ -3,12 +3,14 @@ import ShardPlanner
 
 extension CapacityDocument {
     /// What fits with the best protection, and what limits it.
-    var briefLines: [String] {
+    var briefLines: [String] { Self.wrapped(briefSentences) }
+
+    var briefSentences: [String] {
         let rebalance = bytesAfterRebalance.map {
             "After `rebalance`, \(ByteCountText.text($0)) would fit."
         }
         let second = [limitMessage, rebalance].compactMap(\.self).joined(separator: " ")
-        return Self.wrapped([message] + (second.isEmpty ? [] : [second]))
+        return [message] + (second.isEmpty ? [] : [second])
     }
 
     /// What happens to further data.

@@ -14,11 +14,18 @@ struct HealthText {
             }
             return
         }
+        addCauses(of: summary, withFindings: true)
+    }
+
+    /// For a view that states the condition of the data and of uploads itself.
+    init(causesOf summary: HealthSummary) { addCauses(of: summary, withFindings: false) }
+
+    private mutating func addCauses(of summary: HealthSummary, withFindings: Bool) {
         for (number, cause) in summary.causes.enumerated() {
             if number > 0 { lines.append("") }
-            add(cause.message, after: "\(cause.severity): ")
+            add(cause.message, after: withFindings ? "\(cause.severity): " : "problem: ")
             for effect in cause.effects { add(effect, after: "  - ") }
-            if number == 0 {
+            if number == 0, withFindings {
                 add(summary.data.message, after: "data:    ")
                 add(summary.uploads.message, after: "uploads: ")
             }

@@ -13,6 +13,7 @@ enum Symbols {
     static var full: Character { choose("█", ascii: "#") }
     static var half: Character { choose("▌", ascii: "-") }
     static var empty: Character { choose("·", ascii: ".") }
+    static var ellipsis: Character { choose("…", ascii: "~") }
 
     /// Whether the environment selects a locale with another character set. Without any locale, as in
     /// most containers, the terminal probably has UTF-8.

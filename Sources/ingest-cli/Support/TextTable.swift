@@ -1,5 +1,6 @@
 import Glibc
 import IngestAPI
+import ShardPlanner
 
 /// A table for people: a head, and columns as wide as what is in them.
 struct TextTable {
@@ -34,25 +35,52 @@ struct TextTable {
     func lines(forTerminalWidth width: Int) -> [String] {
         guard let layout = terminalLayout else { return lines }
         let head = rows[0]
-        let needed = head.indices.map { column in rows.reduce(0) { max($0, $1[column].count) } }
+        let cells = terminalRows(layout)
+        let needed = head.indices.map { column in cells.reduce(0) { max($0, $1[column].count) } }
         let chosen = layout.fit(Dictionary(uniqueKeysWithValues: zip(head, needed)), in: width)
             .compactMap { name, width in head.firstIndex(of: name).map { ($0, width) } }
         var narrow = self
         narrow.rightAligned = Set(chosen.indices.filter { rightAligned.contains(chosen[$0].0) })
-        narrow.rows = rows.map { row in
-            chosen.map { row[$0].count <= $1 ? row[$0] : row[$0].prefix($1 - 1) + "…" }
+        narrow.rows = cells.map { row in
+            chosen.map {
+                row[$0].count <= $1 ? row[$0] : row[$0].prefix($1 - 1) + String(Symbols.ellipsis)
+            }
         }
-        guard let detail = layout.detail.flatMap(head.firstIndex) else { return narrow.lines }
+        let widths = Dictionary(chosen) { first, _ in first }
+        let kept = (layout.columns + layout.kept).compactMap(head.firstIndex)
+        let detail = layout.detail.flatMap(head.firstIndex)
         return narrow.lines.enumerated().flatMap { index, line in
-            [line] + (index == 0 ? [] : TerminalLayout.detailLines(rows[index][detail], in: width))
+            guard index > 0 else { return [line] }
+            let row = cells[index]
+            let omitted = kept.filter { row[$0].count > widths[$0] ?? 0 && row[$0] != "-" }
+                .map { "\(cells[0][$0].lowercased()): \(row[$0])" }
+            let items = detail.map { row[$0].split(separator: ", ").map(String.init) } ?? []
+            let paragraphs = [
+                TerminalLayout.phrases(omitted, separator: ";"),
+                TerminalLayout.phrases(items, separator: ","),
+            ]
+            return [line] + paragraphs.flatMap { TerminalLayout.detailLines($0, in: width) }
         }
     }
 
-    /// The lines for standard output.
-    var shownLines: [String] {
-        Console.shared.outputIsTerminal
-            ? lines(forTerminalWidth: max(80, terminalWidth(of: STDOUT_FILENO))) : lines
+    /// With the headings and units of a terminal.
+    private func terminalRows(_ layout: TerminalLayout) -> [[String]] {
+        let body = rows.dropFirst().map { row in
+            zip(rows[0], row).map { name, text in
+                guard layout.byteCounts.contains(name), let count = Int(text) else { return text }
+                return ByteCountText.text(count)
+            }
+        }
+        return [rows[0].map { layout.titles[$0] ?? $0 }] + body
     }
+
+    /// `nil` unless standard output is a terminal.
+    static var terminalColumnCount: Int? {
+        Console.shared.outputIsTerminal ? max(80, terminalWidth(of: STDOUT_FILENO)) : nil
+    }
+
+    /// The lines for standard output.
+    var shownLines: [String] { Self.terminalColumnCount.map(lines(forTerminalWidth:)) ?? lines }
 
     func print() throws {
         for line in shownLines { try Console.shared.printLine(line) }

@@ -12,8 +12,10 @@ enum TransferSummary {
             + "; sent \(ByteCountText.text(outcome.sentByteCount)) in \(text(of: duration))"
     }
 
-    static func size(fileCount: Int?, byteCount: Int) -> String {
-        (fileCount.map { $0.grouped("file") + ", " } ?? "") + ByteCountText.text(byteCount)
+    static func size(fileCount: Int?, symlinkCount: Int = 0, byteCount: Int) -> String {
+        let symlinks = symlinkCount > 0 ? symlinkCount.grouped("symlink") : nil
+        return [fileCount?.grouped("file"), symlinks, ByteCountText.text(byteCount)]
+            .compactMap(\.self).joined(separator: ", ")
     }
 
     /// `0.4 s`, `6 s`, `12 min 5 s` or `30 h 2 min`.

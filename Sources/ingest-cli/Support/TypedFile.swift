@@ -1,6 +1,7 @@
 import FileImport
 import IngestAPI
 import PosixIO
+import ShardPlanner
 
 /// A small text file that a user wrote or saved. It may be a pipe, so it is read only once.
 struct TypedFile {
@@ -17,7 +18,8 @@ struct TypedFile {
             count = try buffer.withUnsafeMutableBytes { try stream.fill($0, from: file) }
             contents.append(contentsOf: buffer[..<count])
             guard contents.count <= byteLimit else {
-                throw CommandOutcome(.local, "\(path) exceeds the limit of \(byteLimit) bytes")
+                throw CommandOutcome(
+                    .local, "\(path) exceeds the limit of \(ByteCountText.text(byteLimit))")
             }
         }
         self.path = path

@@ -1,6 +1,7 @@
 import IngestAPI
 import IngestClient
 import Multiformats
+import ShardPlanner
 
 /// The findings for one root. In text output, paths are printed as they are found.
 struct VerifyReport {
@@ -72,8 +73,9 @@ struct VerifyReport {
         for cid in cids(.damaged) { try Console.shared.printLine("damaged \(cid)") }
         for cid in cids(.missing) { try Console.shared.printLine("missing \(cid)") }
         let success = isPartialCheck ? "intact (partial check)" : "complete"
+        let size =
+            Console.shared.outputIsTerminal ? ByteCountText.text(bytes) : "\(bytes) bytes"
         try Console.shared.printLine(
-            "\(root) \(isIntact ? success : "NOT complete"): \(blocks) blocks, \(bytes) bytes verified"
-        )
+            "\(root) \(isIntact ? success : "NOT complete"): \(blocks) blocks, \(size) verified")
     }
 }

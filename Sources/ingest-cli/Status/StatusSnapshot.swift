@@ -8,22 +8,23 @@ struct StatusSnapshot {
     private(set) var pin: GlobalPinInfo?
     /// Empty if no peer has a disk.
     private var disks: [DiskDocument] = []
-    private var dataset: DatasetDocument?
-    private var report: HealthReport?
+    private(set) var dataset: DatasetDocument?
+    private(set) var report: HealthReport?
     /// Has the caller's quota.
     private var identity: PeerDocument?
-    private var usage: [UsageDocument] = []
+    private(set) var usage: [UsageDocument] = []
     /// `nil` for the pin of a shard or cluster DAG, which has no shard table.
-    private var shards: HealthReport.ShardCounts?
+    private(set) var shards: HealthReport.ShardCounts?
 
     /// - Parameter root: A CID or a reference, which `owner` qualifies.
     init(root: String?, owner: String?, from client: ServiceClient) async throws {
         guard let root else {
             async let listed = client.peers()
-            let report = try await client.healthReport()
+            let report = try await client.healthReport(
+                inServerTerms: Console.shared.outputIsTerminal)
             peers = try await listed
             self.report = report
-            if peers.haveDisks { disks = try await client.disks() }
+            if peers.haveDisks, !isRestricted { disks = try await client.disks() }
             shards = report?.shards
             if report == nil { count(try await client.shardTables()) }
             do {
@@ -57,6 +58,9 @@ struct StatusSnapshot {
         }
     }
 
+    /// The token is limited to datasets, and the report covers only those.
+    var isRestricted: Bool { report?.isRestricted == true }
+
     var isUnavailable: Bool { pin?.health == "unavailable" || shards?.unavailable ?? 0 > 0 }
 
     /// What `--wait` is still waiting for.
@@ -70,7 +74,7 @@ struct StatusSnapshot {
             work.append("the pin is still \(health)")
         }
         if let conversion { work.append(conversion) }
-        guard pin == nil else { return work }
+        guard pin == nil, !isRestricted else { return work }
         let stalls = report?.issues.filter { $0.code == "drain_stalled" } ?? []
         let stalled = stalls.flatMap(\.peers)
         let draining = peers.filter { $0.storage?.isSpare == false && !stalled.contains($0.id) }
@@ -121,34 +125,11 @@ struct StatusSnapshot {
             let texts = [used, quota].map { ByteCountText.text(Int(clamping: $0)) }
             lines.append("quota: \(texts[0]) of \(texts[1]) used")
         }
-        return lines + Self.lines(for: usage)
-    }
-
-    /// The status of a dataset or root on a terminal; `nil` for anything else.
-    func datasetLines(reference: String) -> [String]? {
-        guard let dataset, let shards, let health = pin?.health else { return nil }
-        let counts: [ShardState: Int] = [
-            .unavailable: shards.unavailable, .underReplicated: shards.underReplicated,
-            .misplaced: shards.misplaced ?? 0, .overReplicated: shards.overReplicated,
-        ]
-        let size = TransferSummary.size(
-            fileCount: dataset.files.map { Int(clamping: $0) },
-            byteCount: Int(clamping: dataset.logicalBytes))
-        var texts = [
-            "\(reference) is \(health): \(size)", "root \(dataset.root)",
-            TransferSummary.protection(of: dataset),
-        ]
-        texts += policyLines + [ShardState.sentence(for: counts, of: shards.total)]
-        if health != "healthy" {
-            texts.append(
-                "`ingest-cli shards \(reference)` shows which, and `ingest-cli health` has the remedy."
-            )
-        }
-        return texts.flatMap { HealthText.wrapped($0, after: "") }
+        return lines + (Self.usageTable(usage)?.lines ?? [])
     }
 
     /// Where the stored shards differ from the dataset's policy.
-    private var policyLines: [String] {
+    var policyLines: [String] {
         var lines = (dataset?.sharedRedundancy ?? []).map {
             "\($0.erasure == nil ? "replicas" : "erasure code") in effect for shared shards: \($0)"
         }
@@ -159,9 +140,11 @@ struct StatusSnapshot {
         return lines
     }
 
-    static func lines(for usage: [UsageDocument]) -> [String] {
-        guard !usage.isEmpty else { return [] }
-        var table = TextTable(["OWNER", "USED", "REMOVED", "QUOTA"])
+    static func usageTable(_ usage: [UsageDocument]) -> TextTable? {
+        guard !usage.isEmpty else { return nil }
+        let head = ["OWNER", "USED", "REMOVED", "QUOTA"]
+        var table = TextTable(head)
+        table.terminalLayout = TerminalLayout(columns: head, elastic: ["OWNER"])
         table.rightAligned = [1, 2, 3]
         for owner in usage {
             let sizes = [owner.usedBytes, owner.removedBytes, owner.quotaBytes].map {
@@ -169,7 +152,7 @@ struct StatusSnapshot {
             }
             table.add([owner.name ?? owner.owner] + sizes)
         }
-        return table.lines
+        return table
     }
 
     private var conversion: String? {

@@ -7,7 +7,8 @@ struct StatusCommand: AsyncParsableCommand {
         commandName: "status", abstract: "Show the health of the cluster or of one dataset.",
         discussion: """
             A dataset is healthy, degraded (a shard lacks replicas or fragments, or is misplaced) or \
-            unavailable (a shard cannot be read). Exits with 3 if the given dataset is unavailable.
+            unavailable (a shard cannot be read). Exits with 3 if the given dataset is unavailable. \
+            A token that is limited to datasets sees their health, and what fits within its quota.
 
             Examples:
               ingest-cli status
@@ -36,12 +37,12 @@ struct StatusCommand: AsyncParsableCommand {
     @Flag(help: "List the files that cannot be read now. Exit with 3 if there are any.")
     var files = false
 
-    @Flag(help: "Like --files, but omit the files that an offline peer or disk could restore.")
+    @Flag(help: "Like --files, but omit the files that an offline server or disk could restore.")
     var lost = false
 
     @Option(
         help: ArgumentHelp(
-            "With --files: assume that this peer, host or disk (PEER:PATH) has failed. Repeatable.",
+            "With --files: assume that this server or disk (SERVER:PATH) has failed. Repeatable.",
             valueName: "name"))
     var without: [String] = []
 
@@ -89,7 +90,11 @@ struct StatusCommand: AsyncParsableCommand {
             } catch let error as ClientError
                 where error.errorCode == .forbidden && root == nil && timeout == nil && !watch
             {
-                return try await printUsage(from: client, insteadOf: error)
+                // Releases up to 0.8.0 refuse the report to a token that is limited to datasets.
+                let usage = try await client.usage()
+                guard !usage.isEmpty else { throw error }
+                try print(usage)
+                return Console.notify("this token may see only its owner's usage, not the cluster")
             }
             while !status.pendingWork.isEmpty, .now < deadline {
                 try await Task.sleep(for: min(Self.interval, deadline - .now))
@@ -106,8 +111,11 @@ struct StatusCommand: AsyncParsableCommand {
                 try print(status)
             }
             if let cid, status.isUnavailable {
-                throw CommandOutcome(
-                    .partial, "\(cid) is unavailable; run `ingest-cli health` for the cause")
+                let advice = await Self.advice(client)
+                throw CommandOutcome(.partial, "\(cid) is unavailable; \(advice) for the cause")
+            }
+            if status.pin?.health == "degraded", Console.shared.outputIsTerminal, !service.isJSON {
+                try Console.shared.printLine("For the cause, \(await Self.advice(client)).")
             }
             if timeout != nil, !status.pendingWork.isEmpty {
                 throw CommandOutcome(
@@ -116,33 +124,43 @@ struct StatusCommand: AsyncParsableCommand {
         }
     }
 
-    /// A token that may not see the cluster still sees what its owner uses.
-    private func printUsage(from client: ServiceClient, insteadOf refusal: ClientError) async throws
-    {
-        let usage = try await client.usage()
-        guard !usage.isEmpty else { throw refusal }
+    /// Releases up to 0.8.0 refuse `health` to a token that is limited to datasets.
+    private static func advice(_ client: ServiceClient) async -> String {
+        do {
+            _ = try await client.healthReport()
+        } catch {
+            // `health` reports any other error itself.
+            if (error as? ClientError)?.errorCode == .forbidden { return "ask an operator" }
+        }
+        return "run `ingest-cli health`"
+    }
+
+    private func print(_ usage: [UsageDocument]) throws {
         let lines =
             try service.isJSON
             ? usage.map { try JSONBody.encode($0) }
-            : StatusSnapshot.lines(for: usage).map { Array($0.utf8) }
+            : (StatusSnapshot.usageTable(usage)?.shownLines ?? []).map { Array($0.utf8) }
         for line in lines { try Console.shared.printLine(line) }
-        Console.notify("this token may see only its owner's usage, not the cluster")
     }
 
     private func print(_ status: StatusSnapshot) throws {
-        if Console.shared.outputIsTerminal, !service.isJSON, let cid,
-            let lines = status.datasetLines(reference: cid.description)
+        if Console.shared.outputIsTerminal, !service.isJSON,
+            let lines = cid.map({ status.datasetLines(reference: "\($0)") }) ?? status.clusterLines
         {
             for line in lines { try Console.shared.printLine(line) }
+            return
+        }
+        if status.isRestricted {
+            // Scripts get only the usage, as released.
+            try print(status.usage)
+            try Console.shared.flush()
+            for line in status.answerLines { Console.shared.printError(line) }
             return
         }
         if let pin = status.pin {
             try print(pin)
         } else {
             try PeerTable.print(status.peers, isJSON: service.isJSON)
-            if Console.shared.outputIsTerminal, !service.isJSON {
-                try Console.shared.printLine("These sizes are raw, including replicas and parity.")
-            }
         }
         if service.isJSON { return }
         for line in status.summaryLines { try Console.shared.printLine(line) }
@@ -152,7 +170,8 @@ struct StatusCommand: AsyncParsableCommand {
         if service.isJSON { return try Console.shared.printLine(JSONBody.encode(pin)) }
         try Console.shared.printLine(pin.cid + (pin.name.isEmpty ? "" : "  \(pin.name)"))
         var table = TextTable(["PEER", "STATE", "SINCE", "ERROR"])
-        table.terminalLayout = TerminalLayout(columns: ["PEER", "STATE", "SINCE"], detail: "ERROR")
+        table.terminalLayout = TerminalLayout(
+            columns: ["PEER", "STATE", "SINCE"], detail: "ERROR", titles: ["PEER": "SERVER"])
         let peers = pin.peerMap.sorted { ($0.value.peername, $0.key) < ($1.value.peername, $1.key) }
         for (id, state) in peers {
             table.add([
