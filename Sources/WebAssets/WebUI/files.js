@@ -144,7 +144,7 @@ function showSelection(pin, peers, isPlacement) {
   render("selection", [found.value, found.error?.message], () => loaded(found, ({ shards, complete }) => {
     const names = [...new Set(shards.flatMap((shard) => shard.peers))].map((id) => peerName(peers, id));
     return note(make("strong", {}, decodePath(path)), ` is in ${complete ? "" : "at least "}`,
-      `${counted(shards.length, "shard")} on ${names.sort(compareText).join(", ") || "no peer"}. `,
+      `${counted(shards.length, "shard")} on ${names.sort(compareText).join(", ") || "no server"}. `,
       !isPlacement && joined([link(changed({ tab: "placement" }), "Show its shards"), link(changed({ tab: "read" }), "Read it")], " · "));
   }));
 }

@@ -50,12 +50,19 @@ export const peerName = (peers, id) => peers.find((peer) => peer.id === id)?.pee
 
 export function redundancy({ erasure, replicas_min: min, replicas_max: max }) {
   if (erasure) return `erasure ${erasure}`;
-  if (max < 0) return "all peers";
+  if (max < 0) return "all servers";
   return min === max ? counted(min, "replica") : `${min}–${max} replicas`;
 }
 
-export const tolerance = ({ disks, hosts, zones }) => (disks == null ? "" : `${counted(disks, "disk failure")}, `)
-  + `${counted(hosts, "host failure")}, ${counted(zones, "zone failure")}`;
+/** "1 server or 4 disks", or "no failure", as on terminals. */
+export const tolerance = ({ zones, hosts, disks }) => [[zones, "zone"], [hosts, "server"], [disks, "disk"]]
+  .filter(([count]) => count > 0).map(([count, noun]) => counted(count, noun)).join(" or ") || "no failure";
+
+/** "0.4 ms" or "12 ms". */
+export function latency(microseconds) {
+  const tenths = Math.max(1, Math.floor(microseconds / 100));
+  return `${tenths < 100 ? (tenths / 10).toFixed(1) : Math.floor(tenths / 10)} ms`;
+}
 
 /** "replica", "data" or "parity". */
 export function holderKind(holder, erasure) {

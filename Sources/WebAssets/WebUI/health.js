@@ -3,13 +3,14 @@ import { get } from "./api.js";
 import { element, joined, link, make, render, withCode } from "./dom.js";
 import { counted, number, short } from "./format.js";
 import { use } from "./resources.js";
+import { peerNoun } from "./servers.js";
 import { address } from "./view.js";
 
 /** Further subjects of an alert are counted. */
 const SUBJECT_LIMIT = 3;
 
 /** The report also works without quorum, when it may be all that explains a failure. */
-export const useHealth = () => use("health", (signal) => get("/health/report", {}, { signal }));
+export const useHealth = () => use("health", (signal) => get("/health/report", { terms: "server" }, { signal }));
 
 /** The report needs a token, and one that is not restricted to datasets. */
 const isRefused = ({ error }) => error?.status === 401 || error?.status === 403;
@@ -83,14 +84,14 @@ export function showSummary({ peers, totals: { roots, shards } }, health) {
   const down = peers.filter((peer) => peer.storage.state === "down").length;
   const failedDisks = peers.reduce((sum, peer) => sum + (peer.storage.failed_disks ?? 0), 0);
   const sizes = [
-    counted(peers.length, "peer"),
+    counted(peers.length, peerNoun(peers)),
     health.value && counted(roots.healthy + roots.degraded + roots.unavailable, "pin"),
     health.value && counted(shards.total, "shard"),
   ].filter(Boolean).join(", ");
   const faults = [
     health.value && roots.unavailable && `${counted(roots.unavailable, "pin")} unavailable`,
     health.value && roots.degraded && `${counted(roots.degraded, "pin")} degraded`,
-    down && `${counted(down, "peer")} down`,
+    down && `${counted(down, peerNoun(peers))} down`,
     failedDisks && counted(failedDisks, "failed disk"),
   ].filter(Boolean).join(", ");
   render("summary", [sizes, faults], () => [sizes, faults && [": ", make("strong", { class: "alarm" }, faults)]]);

@@ -26,7 +26,7 @@ const columnsFor = (peers) => ({
   },
   state: { title: "State", content: (job) => make("span", { class: `badge ${ENDED_STATES[job.state] ?? "busy"}` }, job.state) },
   progress: { title: "Fetched", isWrapped: true, content: progress },
-  peers: { title: "Peers", isOptional: true, isWrapped: true, content: (job) => job.peers.map((id) => peerName(peers, id)).join(", ") || "–" },
+  peers: { title: "Servers", isOptional: true, isWrapped: true, content: (job) => job.peers.map((id) => peerName(peers, id)).join(", ") || "–" },
   created: { title: "Started", isOptional: true, content: (job) => date(job.created) },
 });
 

@@ -17,7 +17,7 @@ const STATES = {
 };
 const CELLS = {
   replica: "replica", data: "data fragment", parity: "parity fragment", several: "number of files on the server",
-  lost: "peer offline", damaged: "corrupt or missing",
+  lost: "server offline", damaged: "corrupt or missing",
 };
 
 /** The API has a field of its own for a misplaced shard. */
@@ -48,7 +48,7 @@ function pager(from, total) {
   ];
 }
 
-const holders = (shard) => shard.peers.map(holder).join(", ") || "no peer";
+const holders = (shard) => shard.peers.map(holder).join(", ") || "no server";
 
 /** A row for each server, followed by its disks or peers if it is unfolded. `view.unfold` lists the exceptions. */
 function matrixRows(peers) {
@@ -130,7 +130,7 @@ function withLegend(drawn, shards) {
   const isUsed = (name) => drawn.querySelector(`.${name}`);
   const hasDisks = shards.some((shard) => shard.peers.some((held) => held.disk));
   return [drawn, make("p", { class: "legend bar note" },
-    Object.entries(hasDisks ? { ...CELLS, lost: "peer or disk offline" } : CELLS).filter(([name]) => isUsed(name)).map(([name, label]) =>
+    Object.entries(hasDisks ? { ...CELLS, lost: "server or disk offline" } : CELLS).filter(([name]) => isUsed(name)).map(([name, label]) =>
       make("span", {}, make("span", { class: `cell ${name}` }), ` ${label}`)),
     Object.entries(STATES).filter(([name, { symbol }]) => symbol && isUsed(name)).map(([name, { symbol, label }]) =>
       make("span", {}, make("span", { class: `state ${name}` }, symbol), ` ${label}`)),
@@ -139,7 +139,7 @@ function withLegend(drawn, shards) {
 
 function shardTable(shards) {
   return make("div", { class: "scroll", "data-key": "table" },
-    table(["Shard", "State", "Size", "Peers"], shards.map((shard) =>
+    table(["Shard", "State", "Size", "Stored on"], shards.map((shard) =>
       make("tr", { class: shard.isHighlighted && "highlighted" },
         cell(textButton(shard.cid, `${shard.number} ${short(shard.cid)}`, { onclick: () => setView({ shard: shard.cid }) })),
         cell(STATES[shard.state].label), cell(bytes(shard.file_bytes)), cell(holders(shard))))));

@@ -1,11 +1,13 @@
-// The servers page: totals, a card for each server, the details of one peer, and the failure preview.
+// The servers page: totals, a card for each server, their connections, the details of one peer, and the failure preview.
+import { get } from "./api.js";
 import { previewBox, showServerCards, usageBar } from "./cards.js";
 import { columnTable } from "./columns.js";
-import { element, facts, failure, link, make, note, render } from "./dom.js";
-import { bytes, counted, date, number, peerName, tolerance } from "./format.js";
+import { cell, element, facts, failure, link, make, note, render, renderLoaded, table } from "./dom.js";
+import { bytes, counted, date, latency, number, peerName, tolerance } from "./format.js";
 import { useHealth } from "./health.js";
 import { showRepair } from "./repair.js";
-import { serversOf, space, usableSpace, useDisks } from "./servers.js";
+import { use } from "./resources.js";
+import { peerNoun, serversOf, space, usableSpace, useDisks } from "./servers.js";
 import { address, scenario, setView, view } from "./view.js";
 
 const DISK_COLUMNS = {
@@ -28,17 +30,21 @@ const DISK_COLUMNS = {
   preview: { title: "Preview", content: (disk) => disk.id !== disk.peer && previewBox([disk.id], disk.name) },
 };
 
+/** Every server probes every other, so this is repeated less often than other requests. */
+const PROBE_INTERVAL = 15_000;
+
 let shownPeer = "";
 
 export function showPeers(peers) {
   const report = view.at ? null : useHealth().value;
   const { error } = useDisks(peers);
-  render("totals", [peers, report?.tolerated_failures, error?.message], () => [totals(peers, report), error && failure(error)]);
+  render("totals", [peers, report?.tolerated_failures, error?.message], () => [totals(peers, report), error && error.status !== 403 && failure(error)]);
   showRepair("server-repair", peers, false);
   showServerCards("peers", peers);
+  showConnections(peers, report);
   const peer = peers.find((candidate) => candidate.id === view.peer);
   element("peer").hidden = !view.peer;
-  render("peer", peer, () => (peer ? details(peer) : note("This peer is not a member of the cluster.")));
+  render("peer", peer, () => (peer ? details(peer, peerNoun(peers)) : note("This server is not a member of the cluster.")));
   if (view.peer && view.peer !== shownPeer) requestAnimationFrame(() => element("peer").scrollIntoView({ block: "nearest" }));
   shownPeer = view.peer;
 }
@@ -58,20 +64,41 @@ function totals(peers, report) {
     "Peers": peers.length !== servers.length && withFaults(peers.length, { down: offline.length }),
     "Disks": withFaults(sum(peers, diskCount),
       { failed: sum(online, (peer) => peer.storage.failed_disks ?? 0), down: sum(offline, diskCount) }),
-    "Capacity": bytes(sum(peers, (peer) => peer.storage.capacity_bytes)),
-    "Used": bytes(sum(peers, (peer) => peer.storage.used_bytes)),
-    "Free on disks that are up": bytes(sum(peers, usableSpace)),
+    "Raw size": bytes(sum(peers, (peer) => peer.storage.capacity_bytes)),
+    "Raw used": bytes(sum(peers, (peer) => peer.storage.used_bytes)),
+    "Raw free on disks that are up": bytes(sum(peers, usableSpace)),
     "All readable data survives": report?.tolerated_failures && tolerance(report.tolerated_failures),
   });
 }
 
-function details(peer) {
+/** Like the disks, the connections are not shown to a token that is restricted to datasets. */
+function showConnections(peers, report) {
+  const isShown = peers.length > 1 && Boolean(report) && !report.restricted;
+  element("connections").parentElement.hidden = !isShown;
+  if (!isShown) return;
+  const query = [peers.map((peer) => [peer.id, peer.state]), Math.floor(performance.now() / PROBE_INTERVAL)];
+  const resource = use("connections", (signal) => get("/health/connections", {}, { signal }), { query, isLive: false });
+  renderLoaded("connections", resource, ({ servers, findings, connected }) => [
+    findings.map((finding) => make("p", { class: !connected && "alarm" }, finding)),
+    make("div", { class: "links", "data-key": "links" }, table(["From \\ To", ...servers.map((server) => server.name)],
+      servers.map((source) => make("tr", {}, cell(make("strong", {}, source.name)), servers.map((target) => linkCell(source, target)))))),
+  ]);
+}
+
+function linkCell(source, target) {
+  if (source === target) return cell("–");
+  const { state, microseconds, cause } = source.links?.[target.id] ?? {};
+  if (!state) return cell(make("span", { class: "note" }, "unknown"));
+  return cell(state === "ok" ? latency(microseconds) : make("strong", { class: "alarm", title: cause }, state));
+}
+
+function details(peer, noun) {
   const { capacity, used, reserved, headroom, free } = space(peer.storage);
   return [
     make("div", { class: "bar" }, make("h3", {}, peer.name), make("code", { class: "note" }, peer.id),
-      link(address({ page: "pins", peer: peer.id, ...scenario() }), "Pins on this peer", { class: "push" })),
+      link(address({ page: "pins", peer: peer.id, ...scenario() }), `Pins on this ${noun}`, { class: "push" })),
     facts({
-      "State": peer.state + (peer.isVoter ? ", voter" : ""), "Zone": peer.zone, "Host": peer.storage.host,
+      "State": peer.state + (peer.isVoter ? ", voter" : ""), "Zone": peer.zone, "Server": peer.storage.host !== peer.name && peer.storage.host,
       "Maintenance until": peer.maintenance_until && date(peer.maintenance_until),
       "Disks": peer.storage.disks && number(peer.storage.disks),
       "Capacity": bytes(capacity), "Used": bytes(used), "Reserved": bytes(reserved), "Free": bytes(free),

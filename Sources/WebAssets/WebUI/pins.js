@@ -22,7 +22,7 @@ function columnsFor(peers) {
     },
     ...sizes,
     peers: {
-      title: "Peers", help: "The share of the shards on each peer", isOptional: true,
+      title: "Servers", help: "The share of the shards on each server", isOptional: true,
       compare: by((pin) => Object.keys(pin.shards_by_peer).length), content: (pin) => spread(pin, peers),
     },
     health, date,

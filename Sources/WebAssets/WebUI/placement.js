@@ -51,7 +51,7 @@ function unavailableList(files) {
   return make("div", {},
     make("p", {}, make("strong", { class: "alarm" }, "Unavailable files")),
     make("ul", { class: "scroll" }, files.slice(0, UNAVAILABLE_LIMIT).map((file) => make("li", { class: file.lost ? "alarm" : "" }, file.path || "(the root)"))),
-    files.some((file) => file.lost) && note("The marked files are lost. No offline peer or disk can restore them."),
+    files.some((file) => file.lost) && note("The marked files are lost. No offline server or disk can restore them."),
     files.length > UNAVAILABLE_LIMIT
       && note("The list is truncated. ", make("code", {}, "ingest-cli status ROOT --files"), " prints all of it."));
 }

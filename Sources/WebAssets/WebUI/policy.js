@@ -10,7 +10,7 @@ export function showPolicy({ entry: { policy, latest } }, peers) {
   render("policy", [policy, latest?.cid_options, peerKeys(peers)], () => [
     facts({
       "Redundancy": policy.redundancy ? redundancy(policy.redundancy) : DEFAULT,
-      "Peers": policy.allocations.map((id) => peerName(peers, id)).join(", ") || "any",
+      "Servers": policy.allocations.map((id) => peerName(peers, id)).join(", ") || "any",
       "Shard size": policy.shard_size == null ? DEFAULT : policy.shard_size === 0 ? "a single shard" : bytes(policy.shard_size),
       "Compression": policy.compress == null ? DEFAULT : policy.compress ? "on" : "off",
       "Retention": retention(policy.retention),

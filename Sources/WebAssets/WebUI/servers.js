@@ -53,6 +53,9 @@ const hostOf = (peer) => peer.storage.host || peer.name;
 export const serversOf = (peers) => [...Map.groupBy(peers, (peer) => peer.storage.host || peer.id)]
   .map(([id, members]) => ({ id, name: members.length > 1 ? id : members[0].name, zone: members[0].zone, peers: members }));
 
+/** A peer is called a server, unless a server runs several. */
+export const peerNoun = (peers) => (serversOf(peers).length < peers.length ? "peer" : "server");
+
 /** What placement views depend on. Capacity is left out because it changes constantly. */
 export const peerKeys = (peers) => peers.map((peer) =>
   [peer.id, peer.name, peer.storage.host, peer.isGone, peer.disks.map((disk) => [disk.id, disk.path, disk.isGone])]);

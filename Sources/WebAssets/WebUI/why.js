@@ -31,11 +31,11 @@ function explanation(why, peers) {
     why.tolerated_failures && note(`Survives ${tolerance(why.tolerated_failures)}.`),
     make("h3", {}, "Latest decision"),
     why.cause && make("p", {}, `Cause: ${why.cause.message}.`),
-    note(`${date(why.decided_at)}, at log index ${why.log_index}, for ${bytes(why.needed_bytes)} per ${why.chosen_disks ? "disk" : "peer"}`),
+    note(`${date(why.decided_at)}, at log index ${why.log_index}, for ${bytes(why.needed_bytes)} per ${why.chosen_disks ? "disk" : "server"}`),
     why.history_error
       ? make("p", {}, `Chosen: ${why.chosen.map((id) => peerName(peers, id)).join(", ")}. `,
         `The reasons are not available: ${why.history_error}.`)
-      : table([why.disk_verdicts ? "Disk" : "Peer", "Verdict at that time"], verdicts.map((row) =>
+      : table([why.disk_verdicts ? "Disk" : "Server", "Verdict at that time"], verdicts.map((row) =>
         make("tr", {}, cell(holderName(row)), cell(row.verdict)))),
   ];
 }

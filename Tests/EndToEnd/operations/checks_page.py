@@ -30,7 +30,7 @@ def expect_the_apis_figures(page, peer):
     placement = peer.api.get_json('/placement')
     shards = [shard for root in placement['roots'] for shard in root['shards']]
     page.expect_text(
-        '#summary', counted(len(placement['peers']), 'peer'), counted(len(placement['roots']), 'pin'),
+        '#summary', counted(len(placement['peers']), 'server'), counted(len(placement['roots']), 'pin'),
         counted(len(shards), 'shard'))
     for member in peer.api.get_lines('/peers'):
         eventually(
@@ -167,15 +167,15 @@ def the_page_says_where_each_shard_is_and_why(bench):
         page.expect_text('#time', 'now')
 
         others[1].kill()
-        page.expect_text('#summary', '1 peer down')
-        page.expect_text('#issues', 'Peer p2 is down', 'under-replicated in two copies', 'Uploads')
+        page.expect_text('#summary', '1 server down')
+        page.expect_text('#issues', 'Server p2 is down', 'under-replicated in two copies', 'Uploads')
         expect(root not in page.text('#issues'), 'an alert has a complete CID: %s', page.text('#issues'))
         expect_the_apis_figures(page, first)
         page.click('#issues a[href*="peer="]')
         page.expect_text('#peer', others[1].id, 'down')
         page.expect_fit('a-peer-down')
         page.click('#issues a[href*="%s"]' % root)
-        page.expect_text('#dataset-page', 'two copies', 'Version 1', 'degraded', 'peer offline')
+        page.expect_text('#dataset-page', 'two copies', 'Version 1', 'degraded', 'server offline')
         others[1].start()
         cluster.expect_up()
         page.expect_text('#health', 'healthy')
@@ -284,7 +284,7 @@ def the_page_shows_fragments_and_previews_their_loss(bench):
         page.open(api.url + '/ui/#dataset=climate&tab=placement')
         shards = api.get_json('/shards/' + root)['shards']
         expect_matrix(page, shards)
-        page.expect_text('#facts', 'erasure 4+2', '2 host failures')
+        page.expect_text('#facts', 'erasure 4+2', '2 servers')
         page.click('[data-key="entry temperature-2023.nc"]')
         expect_highlight(page, api, root, 'temperature-2023.nc')
         page.run('scrollTo(0, 0)')
@@ -292,7 +292,7 @@ def the_page_shows_fragments_and_previews_their_loss(bench):
         page.click('[data-key="entry temperature-2023.nc"]')
 
         holders = next(shard['peers'] for shard in shards if 'erasure' in shard)
-        for holder, outcome in zip(holders, ('1 host failure', '0 host failures', 'unavailable'), strict=False):
+        for holder, outcome in zip(holders, ('1 server', 'no failure', 'unavailable'), strict=False):
             page.click(f'#placement [data-peer="{holder["id"]}"] input')
             page.expect_text('#dataset-page .card', outcome)
         eventually(lambda: page.texts('.shard.unavailable'), 'the matrix marks no shard as unavailable')
