@@ -37,7 +37,7 @@ export function showUsage(peers) {
     report?.capacity ? whatFits(report.capacity) : error && note("What fits is unknown, because the health report is not available."),
     showsRaw && [
       usageBar(storage),
-      facts({ "Raw capacity": bytes(capacity), "Raw used": `${bytes(used)} (${Math.floor(share * 100)}%)`, "Raw free": bytes(free) }),
+      facts({ "Raw size": bytes(capacity), "Raw used": `${bytes(used)} (${Math.floor(share * 100)}%)`, "Raw free": bytes(free) }),
     ],
   ]);
   const owners = use("usage", () => list("/usage")).value ?? [];
