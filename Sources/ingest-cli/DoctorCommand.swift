@@ -68,7 +68,8 @@ struct DoctorCommand: AsyncParsableCommand {
         problems: [String], conclusion: String
     ) {
         do {
-            let health = try await client.requireHealthReport()
+            let health = try await client.requireHealthReport(
+                inServerTerms: Console.shared.outputIsTerminal && !service.isJSON)
             try report(health.headline)
             health.printNotes()
             let problems = service.isJSON ? health.issues.map(\.line) : HealthText(health).lines
