@@ -108,6 +108,13 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
         return rewordings.reduce(reason) { $0.replacing($1.key, with: $1.value) }
     }
 
+    package var isForLackOfSpace: Bool {
+        switch self {
+        case .noSpace, .tooLittleRoom, .noSpaceToExtend, .weakerPlacement: true
+        default: false
+        }
+    }
+
     private var spaceDescription: String {
         switch self {
         case .noSpace(let shortfall):
@@ -117,11 +124,11 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
                 neededByteCount: needed, copies: copies, freeByteCount: free
             ).description
         case .noSpaceToExtend(let peer, let needed, let free):
-            "peer \(peer) has \(free) bytes free, but the shard needs \(needed) more; free some "
-                + "space, or move the shard to other peers"
+            "peer \(peer) has \(free) bytes free, but the shard needs \(needed) bytes more; free "
+                + "some space, or move the shard to other peers"
         case .weakerPlacement:
-            "the data would not survive the loss of a server or zone, because one is full, and "
-                + "cluster.refuse-weaker-placement is set"
+            "for lack of space, the data would not survive the loss of a server or zone, and "
+                + "cluster.refuse-weaker-placement is set; `ingest-cli capacity` shows what fits"
         default: preconditionFailure("no refusal for space")
         }
     }

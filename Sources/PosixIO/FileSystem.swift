@@ -49,6 +49,8 @@ package struct FileStatus: Equatable, Sendable {
 package struct FileSystemSpace: Equatable, Sendable {
     package let totalByteCount: Int
     package let freeByteCount: Int
+    /// `nil` if the file system has no fixed number of inodes.
+    package let freeInodeCount: Int?
 }
 
 /// Calls that take a path.
@@ -214,7 +216,8 @@ package enum FileSystem {
         let blockByteCount = Int(space.f_frsize)
         return FileSystemSpace(
             totalByteCount: Int(space.f_blocks) * blockByteCount,
-            freeByteCount: Int(space.f_bavail) * blockByteCount)
+            freeByteCount: Int(space.f_bavail) * blockByteCount,
+            freeInodeCount: space.f_files == 0 ? nil : Int(clamping: space.f_favail))
     }
 
     /// All bytes of a small file, or of a pipe.

@@ -43,6 +43,7 @@ public struct ShardPacker: Sendable {
     public let limitByteCount: Int?
     /// `nil` until the first block.
     public private(set) var openShard: OpenShard?
+    private var isOpenShardEnded = false
 
     /// - Parameter limit: Sum of block sizes that a shard stays below, in bytes; `nil` for one
     ///   shard without a limit of size.
@@ -60,18 +61,24 @@ public struct ShardPacker: Sendable {
             throw .blockTooLarge(
                 blockByteCount: blockByteCount, shardLimitByteCount: limitByteCount)
         }
-        if let shard = openShard, joins(shard, blockByteCount) {
+        if continuesShard(withBlockByteCount: blockByteCount) {
             openShard?.byteCount += blockByteCount
             openShard?.blockCount += 1
             return false
         }
+        isOpenShardEnded = false
         openShard = OpenShard(
             number: openShard.map { $0.number + 1 } ?? 0, byteCount: blockByteCount, blockCount: 1)
         return true
     }
 
-    private func joins(_ shard: OpenShard, _ blockByteCount: Int) -> Bool {
-        guard shard.blockCount < Self.maximumBlockCount else { return false }
+    /// Makes the next block begin a new shard, although it may fit the open one.
+    package mutating func endShard() { isOpenShardEnded = true }
+
+    /// Whether a block would join the open shard.
+    package func continuesShard(withBlockByteCount blockByteCount: Int) -> Bool {
+        guard let shard = openShard, !isOpenShardEnded, shard.blockCount < Self.maximumBlockCount
+        else { return false }
         guard let limitByteCount else { return true }
         return shard.byteCount + blockByteCount < limitByteCount
     }

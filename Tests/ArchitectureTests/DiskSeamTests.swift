@@ -90,7 +90,7 @@ struct DiskSeamTests {
             "CProcess/DispatchMonitor.c: if ((flags & O_CREAT) != 0 || (flags & O_TMPFILE) == O_TMPFILE) {",
         ],
         "only reads the mount table": [
-            "ClusterCore/Disks/StoragePool.swift: let mounts = try? FileHandle(forReadingAtPath: \"/proc/self/mounts\")?.readToEnd()"
+            "ClusterCore/Local/StoragePool.swift: let mounts = try? FileHandle(forReadingAtPath: \"/proc/self/mounts\")?.readToEnd()"
         ],
         "only reads another state file": [
             "ReplicatedLog/StateStore+AuditRecovery.swift: try DatabaseQueue(path: path, configuration: reading).read { db in",

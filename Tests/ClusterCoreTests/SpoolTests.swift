@@ -4,10 +4,6 @@ import Testing
 @testable import ClusterCore
 
 struct SpoolTests {
-    private struct Full: Error, Equatable {
-        var waitingByteCount: Int
-    }
-
     private let spool = Spool()
 
     private func name(_ number: Int) -> Spool.Name {
@@ -15,18 +11,32 @@ struct SpoolTests {
     }
 
     /// Takes space on a disk with room for 100 bytes.
+    @discardableResult
     private func take(
-        _ byteCount: Int, for name: Spool.Name, beside written: [Spool.Name: Int] = [:]
-    ) throws {
-        try spool.raise(name, to: byteCount, beside: written) { waiting in
-            if waiting > 100 { throw Full(waitingByteCount: waiting) }
-        }
+        _ byteCount: Int, upTo wanted: Int = 0, isOptional: Bool = false, for name: Spool.Name,
+        beside written: [Spool.Name: Int] = [:], free: Int = 100
+    ) throws -> Int {
+        let request = Spool.Request(
+            neededByteCount: byteCount, wantedByteCount: wanted, isOptional: isOptional)
+        return try spool.raise(name, for: request, beside: written, within: free)
+    }
+
+    @Test func aGuessTakesLittleOfTheSpace() throws {
+        #expect(try take(4, upTo: 10, for: name(0)) == 10)
+        #expect(try take(4, upTo: 1000, for: name(1)) == 4 + 90 / 8)
+    }
+
+    @Test func aShardThatCanEndLeavesSpaceForOthers() throws {
+        let shard = name(0)
+        #expect(try take(30, upTo: 1000, isOptional: true, for: shard) == 33)
+        #expect(throws: SpoolFull.self) { try take(34, isOptional: true, for: shard) }
+        #expect(try take(34, for: shard) == 34)
     }
 
     @Test func whatFitsAloneButNotTogetherIsRefusedTheSecondTime() throws {
         let first = name(0)
         try take(60, for: first)
-        #expect(throws: Full(waitingByteCount: 120)) { try take(60, for: name(1)) }
+        #expect(throws: SpoolFull.self) { try take(60, for: name(1)) }
         #expect(spool.waitingByteCount(beside: [:]) == 60)
         spool.remove([first])
         try take(60, for: name(1))
@@ -44,16 +54,14 @@ struct SpoolTests {
     @Test func aRefusedRaiseLeavesWhatThereWas() throws {
         let shard = name(0)
         try take(60, for: shard)
-        #expect(throws: Full.self) {
-            try spool.raise(shard, to: 101, beside: [:]) { _ in throw Full(waitingByteCount: 101) }
-        }
+        #expect(throws: SpoolFull.self) { try take(101, for: shard) }
         #expect(spool.waitingByteCount(beside: [:]) == 60)
     }
 
     @Test func aResumedUploadKeepsItsSpaceOnAFullDisk() throws {
         let shard = name(0)
         try take(60, for: shard)
-        try spool.raise(shard, to: 60, beside: [:]) { throw Full(waitingByteCount: $0) }
+        #expect(try take(60, for: shard, free: 0) == 60)
         #expect(spool.waitingByteCount(beside: [:]) == 60)
     }
 }

@@ -52,7 +52,7 @@ final class CommitDriver {
         case .synchronizeClock: try await peer.clock.synchronizeClusterTime()
         case .wait(let duration): try await Task.sleep(for: duration)
         case .startWriter(let number, let mode): try await files.start(number: number, mode: mode)
-        case .reserveSpool(_, let byteCount): try await files.reserveSpool(byteCount: byteCount)
+        case .reserveSpool(_, let request): try await files.reserveSpool(request)
         case .closeFile(_, let shard): try await files.close(as: shard)
         case .deliver(let number, let sequel): files.deliver(number: number, then: sequel)
         case .awaitDelivery(let number): try await files.awaitDelivery(number: number)

@@ -70,6 +70,8 @@ extension CommitMachine {
         case resume
         /// The open shard's file is about to exceed `OpenShard.writableByteCount`.
         case grow(fileByteCount: Int)
+        /// Like `grow`, for a shard that can end instead. It does nothing if the shard should.
+        case growIfAmple(fileByteCount: Int)
         case closeShard(CID)
         /// - Parameter completion: Is attempted in the command that seals the shard, if possible.
         ///   `isCompleted` has the result after `seal`.
@@ -112,7 +114,7 @@ extension CommitMachine {
 
         case startWriter(number: Int, WriterMode)
         /// Raises the local disk space held for a file that no reservation on this peer covers.
-        case reserveSpool(number: Int, byteCount: Int)
+        case reserveSpool(number: Int, Spool.Request)
         /// Starts to complete and sync the open shard's file, unless it is already installed here.
         case closeFile(number: Int, shard: CID)
         /// Starts the delivery of a closed file in the background.

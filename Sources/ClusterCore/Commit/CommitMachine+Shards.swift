@@ -37,6 +37,9 @@ extension CommitMachine {
             openShard = OpenShard(
                 number: number, peers: state.owners(of: sealed.copies.map(\.peer)), isSealed: true,
                 reservedByteCount: 0)
+            if state.shrinksShards(of: plan.options) {
+                openShard?.sealedBlockCount = sealed.description.blockCount
+            }
             return [.startWriter(number: number, .replay)]
         }
         if let reservation = state.reservation(plan.upload, number: number) {
@@ -67,7 +70,7 @@ extension CommitMachine {
         return [.startWriter(number: shards.count, .create)]
     }
 
-    mutating func grow(to needed: Int, in state: PinsetState) -> [Action] {
+    mutating func grow(to needed: Int, isOptional: Bool, in state: PinsetState) -> [Action] {
         guard let shard = openShard else { preconditionFailure("no shard is open") }
         let isExtended = needed > shard.reservedByteCount
         let target =
@@ -79,7 +82,9 @@ extension CommitMachine {
         var actions: [Action] = []
         // The spool comes first, because a reservation in the state cannot be lowered again.
         if shard.needsSpool {
-            actions.append(.reserveSpool(number: shard.number, byteCount: target))
+            let request = Spool.Request(
+                neededByteCount: needed, wantedByteCount: target, isOptional: isOptional)
+            actions.append(.reserveSpool(number: shard.number, request))
         }
         if isExtended {
             let byteCount = byteCountPerPeer(forFile: target)
@@ -90,6 +95,12 @@ extension CommitMachine {
         openShard?.reservedByteCount = target
         openShard?.writableByteCount = target
         return actions
+    }
+
+    /// Whether the open shard can grow to a length on its holders, and leave them enough space.
+    func isAmple(forFile byteCount: Int, in state: PinsetState) -> Bool {
+        guard let shard = openShard, byteCount > shard.reservedByteCount else { return true }
+        return byteCount <= roomOnHolders(in: state)?.shareByteCount ?? .max
     }
 
     mutating func closeShard(
@@ -140,17 +151,20 @@ extension CommitMachine {
     private mutating func open(on holders: [PeerID], fileByteCount: Int, in state: PinsetState) {
         let needsSpool =
             plan.options.policy.erasure != nil || !holders.contains(plan.options.coordinator)
+        // An earlier session that began the next shard has decided where this one ends.
+        let next = shards.count + 1
+        let isLast =
+            state.reservation(plan.upload, number: next) == nil
+            && state.sealedShard(plan.upload, number: next) == nil
+        // A spare upload gets its options only with its last shard.
+        let mayEndEarly = isLast && !plan.isSpare && state.shrinksShards(of: plan.options)
         openShard = OpenShard(
             number: shards.count, peers: state.owners(of: holders), isSealed: false,
             reservedByteCount: fileByteCount, writableByteCount: needsSpool ? 0 : fileByteCount,
-            needsSpool: needsSpool)
+            needsSpool: needsSpool, mayEndEarly: mayEndEarly)
     }
 
     // MARK: Sizes
-
-    /// A body of unknown length is refused early if a shard up to this size has no space. A larger
-    /// shard grows, because the refusal would leave too much space unused.
-    private static let largeShardByteCount = 256 << 20
 
     /// With a base, the length of the request says nothing about the amount of new data. A stream
     /// does not know its share of the data either.
@@ -192,13 +206,35 @@ extension CommitMachine {
         let byteCount = min(
             bounds.min() ?? ReservationSteps.smallestStepByteCount,
             allowance.reservationStepByteCount)
-        // One large reservation saves commands, but must not refuse a shard that turns out smaller.
+        let isGuess = plan.options.compresses || reservesGradually || expected == .max
+        return fitting(byteCount, isGuess: isGuess, in: state)
+    }
+
+    /// One large reservation saves commands, but its size must decide neither a refusal nor the
+    /// protection of a shard that turns out smaller, or that can end early.
+    private mutating func fitting(_ byteCount: Int, isGuess: Bool, in state: PinsetState) -> Int {
+        let policy = plan.options.policy
+        if state.shrinksShards(of: plan.options) {
+            guard byteCount > ShardRoom.smallestByteCount else { return byteCount }
+            let room = state.shardRoom(for: policy, upTo: ShardRoom.divisor * byteCount)
+            return min(byteCount, room.firstByteCount(isGuess: isGuess))
+        }
         let ample = 2 * (reservesGradually ? max(byteCount, Self.extensionByteCount) : byteCount)
-        let isLargeGuess = expected == .max && byteCount > Self.largeShardByteCount
-        reservesSparingly =
-            (plan.options.compresses || reservesGradually || isLargeGuess)
-            && !state.hasSpace(for: ample, plan.options.policy, 0)
+        reservesSparingly = isGuess && state.shardRoom(for: policy, upTo: ample).byteCount < ample
+        if reservesSparingly, mayGetStuck(below: byteCount, in: state) {
+            // A large reservation passes over the holders on which the shard could not be completed.
+            reservesSparingly = !state.hasSpace(for: ample, policy, 0)
+        }
         return reservesSparingly ? min(byteCount, Self.framingByteCount) : byteCount
+    }
+
+    /// Whether a growing shard may fill a holder that it cannot leave, as a replica that the
+    /// coordinator writes in place.
+    private func mayGetStuck(below byteCount: Int, in state: PinsetState) -> Bool {
+        guard state.clusterVersion >= 8 else { return true }
+        guard plan.options.policy.erasure == nil, let own = state.peer(plan.options.coordinator)
+        else { return false }
+        return own.storesShards && own.freeByteCount < byteCount
     }
 
     /// Whether too many holders are down for the upload's code. A shard that stays too small for
@@ -229,13 +265,22 @@ extension CommitMachine {
     /// A reservation that outgrows a disk moves to another one, where the shard may survive less. So
     /// a guess takes only a small part of what its fullest holder has left.
     private func harmlessReservation(atLeast needed: Int, in state: PinsetState) -> Int {
-        let holders = state.reservation(plan.upload, number: shards.count)?.peers ?? []
-        let free = holders.compactMap { state.peer($0) }.map {
-            $0.capacityByteCount - $0.usedByteCount - $0.reservedByteCount
+        guard let room = roomOnHolders(in: state), room.byteCount >= needed else {
+            return needed + Self.marginByteCount
         }
-        guard reservesGradually, let least = free.min() else { return .max }
-        let dataCount = plan.options.policy.erasure?.dataCount ?? 1
-        return needed + max(Self.marginByteCount, min(least, 1 << 40) / 16 * dataCount)
+        let step = max(Self.marginByteCount, (room.byteCount - needed) / 16)
+        let limit = openShard?.mayEndEarly == true ? room.shareByteCount : room.byteCount
+        return max(needed, min(needed + step, limit))
+    }
+
+    /// The length that the open shard can reach without moving.
+    private func roomOnHolders(in state: PinsetState) -> ShardRoom? {
+        guard let reservation = state.reservation(plan.upload, number: shards.count),
+            let free = reservation.peers.compactMap({ state.peer($0)?.freeByteCount }).min()
+        else { return nil }
+        return ShardRoom(
+            byteCount: plan.options.policy.shardByteCount(
+                forReservation: reservation.byteCount + min(free, 1 << 50)))
     }
 
     private func byteCountPerPeer(forFile byteCount: Int) -> Int {
@@ -244,16 +289,6 @@ extension CommitMachine {
 
     /// The inverse of `byteCountPerPeer`.
     func fileByteCount(coveredBy reservation: Reservation) -> Int {
-        var low = reservation.byteCount
-        var high = low * (plan.options.policy.erasure?.dataCount ?? 1)
-        while low < high {
-            let middle = (low + high + 1) / 2
-            if byteCountPerPeer(forFile: middle) <= reservation.byteCount {
-                low = middle
-            } else {
-                high = middle - 1
-            }
-        }
-        return low
+        plan.options.policy.shardByteCount(forReservation: reservation.byteCount)
     }
 }

@@ -16,10 +16,14 @@ package struct CommitMachine: Sendable {
         package let isSealed: Bool
         /// The file length that the reservation covers.
         package var reservedByteCount: Int
-        /// The file length that is covered both by the reservation and on the local disk.
+        /// The file length that the reservation covers, once a spool has been requested for it.
         package var writableByteCount = 0
         /// Whether the local file takes space that no reservation covers.
         var needsSpool = false
+        /// Whether it ends below the shard size limit if space is scarce.
+        var mayEndEarly = false
+        /// For a sealed shard that may have ended early, the number of its blocks.
+        var sealedBlockCount: Int?
     }
 
     /// What the next `done` continues.
@@ -96,7 +100,11 @@ package struct CommitMachine: Sendable {
                 + [.perform(.reallocateShard(plan.upload, number: number, excluding: []))]
         case .grow(let fileByteCount):
             try checkQuota(adding: Charge(overheadByteCount: fileByteCount), in: state)
-            return grow(to: fileByteCount, in: state)
+            return grow(to: fileByteCount, isOptional: false, in: state)
+        case .growIfAmple(let fileByteCount):
+            guard isAmple(forFile: fileByteCount, in: state) else { return [] }
+            try checkQuota(adding: Charge(overheadByteCount: fileByteCount), in: state)
+            return grow(to: fileByteCount, isOptional: true, in: state)
         case .closeShard(let cid): return try closeShard(cid, in: state)
         case .closeLastShard(let cid, let completion):
             let sequel = sequel(with: completion, in: state)

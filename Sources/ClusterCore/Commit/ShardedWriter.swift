@@ -31,6 +31,8 @@ package final class ShardedWriter {
     // Copied from the machine after each request, so that a block costs no step.
     private var shard: CommitMachine.OpenShard?
     private var allowance = QuotaAllowance.unlimited
+    /// The length of the open file that both its reservation and the local disk cover.
+    private var writableByteCount = 0
     /// What the new shards take besides their blocks.
     private var overheadByteCount = 0
     /// The peers of the newest shard.
@@ -215,6 +217,7 @@ package final class ShardedWriter {
         envelope given: (section: EnvelopeSection, bytes: UnsafeRawBufferPointer)?
     ) async throws -> BlockExtent {
         let byteCount = prefix.count + payload.count + suffix.count
+        try await endShardIfScarce(before: cid, byteCount: byteCount, envelope: given?.section)
         let (shard, isFirst) = try await place(byteCount: byteCount, isReplay: false)
         if shard.isSealed {
             let section = try await sealedEnvelope(of: cid, inShard: shard.number)
@@ -229,12 +232,11 @@ package final class ShardedWriter {
         }
         defer { withExtendedLifetime(memory) {} }
         if queue != nil, plan.isResumable { envelopeLog.append(envelope?.section) }
-        let addedByteCount = count(cid, byteCount: byteCount, envelope: envelope?.section)
+        let needed = fileByteCount(with: cid, byteCount: byteCount, envelope: envelope?.section)
+        count(cid, byteCount: byteCount, envelope: envelope?.section)
         try allowance.check(charge)
         let writer = driver.files.writer
-        let needed =
-            writer.fileByteCount + listByteCount + ShardFormat.closingByteCount + addedByteCount
-        if needed > shard.writableByteCount { try await request(.grow(fileByteCount: needed)) }
+        if needed > writableByteCount { try await request(.grow(fileByteCount: needed)) }
         if let envelope {
             try await writer.append(envelope.section.cid, Self.none, envelope.bytes, Self.none)
         } else {
@@ -252,7 +254,7 @@ package final class ShardedWriter {
         _ cid: CID, byteCount: Int, envelope: EnvelopeSection?, in shard: CommitMachine.OpenShard
     ) throws -> BlockExtent {
         let writer = driver.files.writer
-        _ = count(cid, byteCount: byteCount, envelope: envelope)
+        count(cid, byteCount: byteCount, envelope: envelope)
         try writer.skip(envelope?.cid ?? cid, blockByteCount: envelope?.byteCount ?? byteCount)
         let extent = try extent(of: cid, byteCount: byteCount, envelope: envelope, in: shard)
         if let leaf = try links.append(envelope?.cid ?? cid) { try writer.skip(listNode: leaf) }
@@ -263,6 +265,9 @@ package final class ShardedWriter {
     private func place(byteCount: Int, isReplay: Bool) async throws -> (
         shard: CommitMachine.OpenShard, isFirst: Bool
     ) {
+        if let sealed = shard?.sealedBlockCount, sealed == packer.openShard?.blockCount {
+            packer.endShard()
+        }
         let isFirst = try packer.add(blockByteCount: byteCount)
         if isFirst {
             try await closeShard { .closeShard($0) }
@@ -274,18 +279,54 @@ package final class ShardedWriter {
         return (shard, isFirst)
     }
 
-    /// - Returns: What the block's section and index rows add to the file.
-    private func count(_ cid: CID, byteCount: Int, envelope: EnvelopeSection?) -> Int {
-        let (section, length) = (envelope?.cid ?? cid, envelope?.byteCount ?? byteCount)
-        let added =
-            ShardFormat.byteCount(of: section, blockByteCount: length)
+    /// Ends the open shard if its holders or the spool lack the space for another block.
+    ///
+    /// It is sealed before the next one begins. That frees its spool, and records its end for a
+    /// session that replays the upload.
+    private func endShardIfScarce(before cid: CID, byteCount: Int, envelope: EnvelopeSection?)
+        async throws
+    {
+        guard shard?.mayEndEarly == true, packer.continuesShard(withBlockByteCount: byteCount)
+        else { return }
+        let needed = fileByteCount(with: cid, byteCount: byteCount, envelope: envelope)
+        guard needed > writableByteCount else { return }
+        do {
+            try await request(.growIfAmple(fileByteCount: needed))
+            if needed <= writableByteCount { return }
+        } catch is SpoolFull {
+            // A new shard needs less.
+        } catch let error as CommandRefused where error.refusal.isForLackOfSpace {
+            // Another upload has taken the space meanwhile. A new shard may fit elsewhere.
+        }
+        packer.endShard()
+        try await closeShard { .closeShard($0) }
+        try await request(.seal)
+    }
+
+    /// The length that the open shard's file would have if it ended with this block.
+    private func fileByteCount(with cid: CID, byteCount: Int, envelope: EnvelopeSection?) -> Int {
+        driver.files.writer.fileByteCount + listByteCount + ShardFormat.closingByteCount
+            + Self.addedByteCount(of: cid, byteCount: byteCount, envelope: envelope)
+            + (envelope?.cid ?? cid).byteCount + Self.linkOverheadByteCount
+    }
+
+    /// What a block's section and index rows add to the file.
+    private static func addedByteCount(of cid: CID, byteCount: Int, envelope: EnvelopeSection?)
+        -> Int
+    {
+        ShardFormat.byteCount(
+            of: envelope?.cid ?? cid, blockByteCount: envelope?.byteCount ?? byteCount)
             + (envelope == nil ? 0 : cid.digestByteCount + 8)
+    }
+
+    private func count(_ cid: CID, byteCount: Int, envelope: EnvelopeSection?) {
+        let (section, length) = (envelope?.cid ?? cid, envelope?.byteCount ?? byteCount)
+        let added = Self.addedByteCount(of: cid, byteCount: byteCount, envelope: envelope)
         listByteCount += section.byteCount + Self.linkOverheadByteCount
         blockCount += 1
         storedByteCount += byteCount
         savedByteCount += byteCount - length
         overheadByteCount += added - length + section.byteCount
-        return added
     }
 
     /// Completes the newest section of the file.
@@ -325,6 +366,8 @@ package final class ShardedWriter {
         (shard, allowance) = driver.machine.read { ($0.openShard, $0.allowance) }
         guard let shard else { return }
         allocations = shard.peers
-        driver.files.writer.reservedByteCount = shard.reservedByteCount
+        writableByteCount = min(
+            shard.writableByteCount, shard.needsSpool ? driver.files.spoolByteCount : .max)
+        driver.files.writer.reservedByteCount = writableByteCount
     }
 }

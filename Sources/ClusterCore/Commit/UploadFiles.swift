@@ -13,6 +13,8 @@ final class UploadFiles {
         let number: Int
         let writer: ShardWriter
         let delivery: ShardDelivery
+        /// The length that the spool has promised.
+        var spoolByteCount = 0
     }
 
     private struct ClosedFile: Sendable {
@@ -70,9 +72,12 @@ final class UploadFiles {
         try await delivery.stream(from: writer)
     }
 
-    func reserveSpool(byteCount: Int) async throws {
-        try await peer.capacity.reserveSpool(
-            Spool.Name(upload: upload, number: current.number), byteCount: byteCount)
+    var spoolByteCount: Int { current.spoolByteCount }
+
+    func reserveSpool(_ request: Spool.Request) async throws {
+        let granted = try await peer.capacity.reserveSpool(
+            Spool.Name(upload: upload, number: current.number), for: request)
+        open?.spoolByteCount = granted
     }
 
     func close(as shard: CID) async throws {

@@ -64,6 +64,14 @@ final class DiskEnvironment: Sendable {
         openPaths.withLock { $0 = $0.filter { $0.value != path } }
     }
 
+    /// A data directory that stores shards may share its file system with disks.
+    func recordDataDirectory() async throws {
+        guard settings.storesShards else { return }
+        let path = daemon.storage.store.dataDirectory
+        let pool = try await daemon.storage.workers.run { try StoragePool(holding: path) }
+        gauge.fileSystems.record(pool, at: path)
+    }
+
     // MARK: Catalogues
 
     private var catalogues: String { daemon.storage.store.dataDirectory + "/disks" }

@@ -41,6 +41,7 @@ final class DiskSet: Sendable {
     /// Runs from the daemon's start until the task is cancelled.
     func run(maintain: @escaping DiskMaintenance) async throws {
         try await environment.removeUnusedCatalogues()
+        try await environment.recordDataDirectory()
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await self.watchProgress() }
             group.addTask { try await self.forwardChanges() }
@@ -115,6 +116,10 @@ final class DiskSet: Sendable {
             .reduce(into: ["": environment.settings.directoryEncryption]) {
                 $0[$1.path] = $1.encryption
             }
+        status.spoolByteCount = daemon.capacity.limits?.spoolByteCount
+        status.freeInodeCounts = ([daemon] + online.map(\.transfers)).reduce(into: [:]) {
+            $0["\($1.id)"] = $1.capacity.limits?.freeInodeCount
+        }
         guard !reports.isEmpty else { return status }
         status.unknownShardCount += online.reduce(0) {
             $0 + $1.reconciler.fileCheck.unknownShardCount

@@ -218,6 +218,7 @@ final class DiskSupervisor: Sendable {
         try update(session) {
             $0.disk = disk
             $0.report.pool = pool
+            environment.gauge.fileSystems.record(pool, at: path)
             $0.openedAt = .now
             $0.report.encryption = encryption
         }
@@ -292,6 +293,7 @@ final class DiskSupervisor: Sendable {
             ? DiskFailure(.missing, detail: "the daemon is stopping") : Self.failure(after: cause)
         let disk = state.withLock { state -> LocalDisk? in
             (state.session, state.report.pool) = (nil, nil)
+            environment.gauge.fileSystems.record(nil, at: path)
             guard let disk = state.disk.take() else { return nil }
             daemon.router.remove(disk.id)
             daemon.storage.disks.remove(disk.id)

@@ -6,11 +6,15 @@ import ShardPlanner
 package struct CapacityGauge: Sendable {
     /// Free bytes kept for what no reservation counts: the state, its log, root records, catalogue.
     static let ownByteCount = 32 << 20
+    /// Free inodes kept for root records, journals and the files of transfers in progress.
+    private static let ownInodeCount = 32
 
     private let dataDirectory: String
     private let limitByteCount: Int?
     private let headroomByteCount: Int
     private let etcd: EtcdSpace?
+    /// The same for all gauges of a daemon.
+    private(set) var fileSystems = SharedFileSystems()
 
     /// - Parameters:
     ///   - limitByteCount: What the operator allows; `nil` for all there is.
@@ -28,9 +32,11 @@ package struct CapacityGauge: Sendable {
 
     /// The gauge of a disk, to which the same limit and headroom apply.
     func forDisk(at path: String) -> CapacityGauge {
-        CapacityGauge(
+        var gauge = CapacityGauge(
             dataDirectory: path, limitByteCount: limitByteCount,
             headroomByteCount: headroomByteCount, etcd: nil)
+        gauge.fileSystems = fileSystems
+        return gauge
     }
 
     /// The gauge of a data directory that stores no shards. Its free space limits only spools.
@@ -63,43 +69,54 @@ package struct CapacityGauge: Sendable {
         /// Length of a file that is to count again, and then takes no more of the disk.
         var returningByteCount: Int
 
-        /// As it may be the next moment, when others take all that is left of the capacity.
-        var fullyReserved: Room {
-            var room = self
-            room.reservedByteCount = max(reservedByteCount, capacityByteCount - usedByteCount)
-            return room
+        /// What the state may still promise to others.
+        var unreservedByteCount: Int {
+            max(0, capacityByteCount - usedByteCount - reservedByteCount)
         }
+    }
+
+    /// What the file system has left.
+    struct Space: Equatable {
+        /// Free bytes that etcd will not take.
+        var freeByteCount: Int
+        /// The shard files that this holder can still create; `nil` without a limit.
+        var freeInodeCount: Int?
+        /// The holders that divide the free bytes among them.
+        var holderCount = 1
+
+        /// What spools may still take, beside what is promised and what the peer needs for itself.
+        func spoolByteCount(beside room: Room) -> Int {
+            guard freeInodeCount != 0 else { return 0 }
+            let promised = max(0, room.reservedByteCount - room.writtenByteCount)
+            return freeByteCount - CapacityGauge.ownByteCount - promised
+        }
+    }
+
+    func loadSpace() throws(IOError) -> Space {
+        // In this order: what it takes in between counts twice rather than not at all.
+        let missing = try etcd?.missingByteCount() ?? 0
+        let space = try FileSystem.loadSpace(dataDirectory)
+        let holderCount = fileSystems.holderCount(at: dataDirectory)
+        return Space(
+            freeByteCount: space.freeByteCount - missing,
+            freeInodeCount: space.freeInodeCount.map {
+                max(0, $0 - Self.ownInodeCount) / holderCount
+            }, holderCount: holderCount)
     }
 
     /// - Parameter ownByteCount: What shards that wait here for other peers, and SQLite's log, may still take.
-    func capacityByteCount(beside room: Room, taking ownByteCount: Int) throws -> Int {
-        let free = try loadFreeByteCount()
-        let total = room.usedByteCount + room.writtenByteCount + free - ownByteCount
-        let usable = total - Self.ownByteCount
-        // The reserve for removals is part of the headroom, unless that is too small for it.
-        let shared = min(total - keptByteCount, SpaceReserve.capacity(within: usable))
-        // Should something else take that room, there is what is kept free.
-        let physical = max(0, min(usable, shared + room.returningByteCount))
-        return min(limitByteCount ?? physical, physical)
-    }
-
-    /// Refuses what would leave less free space than is promised and the peer needs for itself.
-    ///
-    /// - Parameter byteCount: What shards that wait here for other peers may still take.
-    func checkSpool(of byteCount: Int, beside room: Room) throws {
-        let free = try loadFreeByteCount()
-        let promised = max(0, room.reservedByteCount - room.writtenByteCount)
-        let left = free - Self.ownByteCount - promised
-        guard left >= byteCount else {
-            throw SpoolFull(neededByteCount: byteCount, freeByteCount: left)
+    func capacityByteCount(in space: Space, beside room: Room, taking ownByteCount: Int) -> Int {
+        let stored = room.usedByteCount + room.writtenByteCount
+        func total(keeping kept: Int) -> Int {
+            stored + (space.freeByteCount - kept) / space.holderCount - ownByteCount
         }
-    }
-
-    /// Free bytes that etcd will not take.
-    private func loadFreeByteCount() throws(IOError) -> Int {
-        // In this order: what it takes in between counts twice rather than not at all.
-        let missing = try etcd?.missingByteCount() ?? 0
-        return try FileSystem.loadSpace(dataDirectory).freeByteCount - missing
+        let usable = total(keeping: Self.ownByteCount)
+        // The reserve for removals is part of the headroom, unless that is too small for it.
+        let shared = min(total(keeping: keptByteCount), SpaceReserve.capacity(within: usable))
+        // Should something else take that room, there is what is kept free.
+        var physical = max(0, min(usable, shared + room.returningByteCount))
+        if space.freeInodeCount == 0 { physical = min(physical, stored) }
+        return min(limitByteCount ?? physical, physical)
     }
 
     /// Disk space of the shards in staging.
@@ -136,8 +153,8 @@ package struct SpoolFull: Error, CustomStringConvertible {
     package let freeByteCount: Int
 
     package var description: String {
-        "spooling shards for other peers needs up to \(neededByteCount) bytes, "
-            + "but \(max(0, freeByteCount)) are free on this peer's disk; upload through another "
-            + "peer, free space in its data directory, or use smaller shards"
+        "a shard of this upload needs \(ByteCountText.text(neededByteCount)) in the data directory "
+            + "of this server, which has \(ByteCountText.text(max(0, freeByteCount))) to spare; "
+            + "free space or inodes there, or upload through another server"
     }
 }

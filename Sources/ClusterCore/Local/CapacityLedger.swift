@@ -23,6 +23,15 @@ package final class CapacityLedger: Sendable {
     private let installed = Mutex<[Spool.Name: Int]>([:])
     /// Who tells the state what can be lent, or takes some of it for the spool.
     private let capacityTurns = AsyncLock()
+    /// Probes read it, and must not wait for the disk.
+    private let lastLimits = Mutex<Limits?>(nil)
+
+    /// What limits uploads besides the capacity.
+    struct Limits {
+        /// Includes what the spools of uploads in progress take.
+        let spoolByteCount: Int
+        let freeInodeCount: Int?
+    }
 
     package init(
         id: PeerID, driver: any ReplicatedState, store: ShardStore, workers: WorkerPool,
@@ -41,20 +50,22 @@ package final class CapacityLedger: Sendable {
     /// Takes disk space for a shard that waits here until other peers have it. The space is held
     /// for as long as the shard's reservation, also while its upload is idle.
     ///
-    /// - Throws: `SpoolFull`; the upload cannot continue here.
-    func reserveSpool(_ name: Spool.Name, byteCount: Int) async throws {
+    /// - Returns: The length that the file may reach.
+    /// - Throws: `SpoolFull`.
+    func reserveSpool(_ name: Spool.Name, for request: Spool.Request) async throws -> Int {
         try await capacityTurns.withLock {
-            do {
-                return try await self.take(byteCount, for: name) { $0.fullyReserved }
-            } catch is SpoolFull {
-                try await self.take(byteCount, for: name)
+            let (granted, lowersCapacity) = try await self.take(request, for: name)
+            if lowersCapacity {
+                // The state may promise that space to others until it hears that there is less.
+                try await self.driver.perform(
+                    .setCapacity(self.id, byteCount: try await self.measuredCapacity()))
             }
-            // The state may promise that space to others until it hears that there is less.
-            try await self.driver.perform(
-                .setCapacity(self.id, byteCount: try await self.measuredCapacity()))
-            try await self.take(byteCount, for: name)
+            return granted
         }
     }
+
+    /// As of the latest measurement of the capacity.
+    var limits: Limits? { lastLimits.withLock { $0 } }
 
     /// Releases the spool space that a completed file does not need.
     func closeSpool(_ name: Spool.Name, byteCount: Int) { spool.lower(name, to: byteCount) }
@@ -71,10 +82,14 @@ package final class CapacityLedger: Sendable {
             if reservation.fragmentNumbers.isEmpty, reservation.peers.contains(id) {
                 guard let copy = storage.received.copy(of: upload, number: number) else { continue }
                 try await restoreInstalled(copy, as: name)
-            } else if staged[name] != nil {
+            } else if let stagedByteCount = staged[name] {
                 let dataCount = reservation.decision.policy.erasure?.dataCount ?? 1
+                let wanted = reservation.byteCount * dataCount
+                let request = Spool.Request(
+                    neededByteCount: min(stagedByteCount, wanted), wantedByteCount: wanted,
+                    isOptional: false)
                 do {
-                    try await take(reservation.byteCount * dataCount, for: name)
+                    _ = try await take(request, for: name)
                 } catch is SpoolFull {
                     // The upload requests the space again when it resumes.
                 }
@@ -92,17 +107,15 @@ package final class CapacityLedger: Sendable {
         installed.withLock { $0[name] = byteCount }
     }
 
-    private func take(
-        _ byteCount: Int, for name: Spool.Name,
-        assuming change: (CapacityGauge.Room) -> CapacityGauge.Room = { $0 }
-    ) async throws {
-        let (measured, written) = try await measuredRoom()
-        let room = change(measured)
-        try await workers.run { [spool, capacity] in
-            try spool.raise(name, to: byteCount, beside: written) { waitingByteCount in
-                try capacity.checkSpool(of: waitingByteCount, beside: room)
-            }
-        }
+    private func take(_ request: Spool.Request, for name: Spool.Name) async throws -> (
+        byteCount: Int, lowersCapacity: Bool
+    ) {
+        let (room, written) = try await measuredRoom()
+        let free = try await workers.run { [capacity] in try capacity.loadSpace() }
+            .spoolByteCount(beside: room)
+        let granted = try spool.raise(name, for: request, beside: written, within: free)
+        let left = free - spool.waitingByteCount(beside: written)
+        return (granted, max(0, left) < room.unreservedByteCount)
     }
 
     /// Gives a staged shard of this peer's own upload its final name. It takes no more of what is reserved for it then;
@@ -123,11 +136,17 @@ package final class CapacityLedger: Sendable {
     func measuredCapacity() async throws -> Int {
         let (room, written) = try await measuredRoom()
         return try await workers.run { [self] in
+            let space = try capacity.loadSpace()
             let byteCount = try capacity.capacityByteCount(
-                beside: room,
+                in: space, beside: room,
                 taking: spool.waitingByteCount(beside: written) + missingLogByteCount())
             // Otherwise that was the file system below the mount point.
             try reconciler.watch.check()
+            let spooled = spool.names.reduce(0) { $0 + written[$1, default: 0] }
+            let limits = Limits(
+                spoolByteCount: max(0, space.spoolByteCount(beside: room) + spooled),
+                freeInodeCount: space.freeInodeCount)
+            lastLimits.withLock { $0 = limits }
             return byteCount
         }
     }

@@ -9,6 +9,20 @@ package final class Spool: Sendable {
         var number: Int
     }
 
+    /// The length to which a shard's file is about to grow.
+    package struct Request: Equatable, Sendable {
+        let neededByteCount: Int
+        /// What the shard has reserved on its holders. It may never get that long.
+        let wantedByteCount: Int
+        /// The shard can end instead, and so leave space for other uploads.
+        let isOptional: Bool
+    }
+
+    /// With less space, a data directory accepts no uploads.
+    package static let smallestByteCount = 4 << 20
+    /// A shard that can end early does so when the spool could not hold this many of its size.
+    package static let shardCount = 3
+
     /// What the file of a shard may grow to.
     private let promised = Mutex<[Name: Int]>([:])
 
@@ -25,23 +39,28 @@ package final class Spool: Sendable {
         }
     }
 
-    /// Promises space to a shard, unless there is none.
+    /// Promises a shard what it needs, and more if that takes little of the space.
     ///
-    /// - Parameter check: Throws when the files may not take that many bytes; nothing has changed then.
-    package func raise(
-        _ name: Name, to byteCount: Int, beside written: [Name: Int], check: (Int) throws -> Void
-    ) throws {
+    /// - Parameter freeByteCount: What all files may still take.
+    /// - Returns: The length that the file may reach.
+    func raise(
+        _ name: Name, for request: Request, beside written: [Name: Int], within freeByteCount: Int
+    ) throws(SpoolFull) -> Int {
+        let needed = request.neededByteCount
         // One at a time: two that each fit need not fit together.
-        try promised.withLock { promised in
+        return try promised.withLock { promised throws(SpoolFull) in
             // A resumed upload repeats its request.
-            guard byteCount > promised[name, default: 0] else { return }
-            let former = promised.updateValue(byteCount, forKey: name)
-            do {
-                try check(Self.waitingByteCount(promised, written))
-            } catch {
-                promised[name] = former
-                throw error
+            if let held = promised[name], held >= needed { return held }
+            let others = Self.waitingByteCount(promised.filter { $0.key != name }, written)
+            let available = freeByteCount - others + written[name, default: 0]
+            let limit = request.isOptional ? available / Self.shardCount : available
+            guard needed <= limit else {
+                throw SpoolFull(neededByteCount: needed, freeByteCount: limit)
             }
+            let granted = min(
+                max(needed, request.wantedByteCount), limit, needed + available / ShardRoom.divisor)
+            promised[name] = granted
+            return granted
         }
     }
 

@@ -18,6 +18,11 @@ package struct DiskStatus: Codable, Equatable, Sendable {
     package var rejectedPaths: [String: String]?
     /// Groups of disks that are on the same file system.
     package var sharedFileSystems: [[String]]?
+    /// The space in the data directory for the shards of uploads. Releases up to 0.8.0 report neither
+    /// this nor `freeInodeCounts`.
+    package var spoolByteCount: Int?
+    /// The shard files that each holder can still create, by its ID, if its file system limits them.
+    package var freeInodeCounts: [String: Int]?
     /// What the peer gives uploads that specify no redundancy.
     package var defaultRedundancy: String?
     /// Of the data directory, whose path is empty here, and of each disk that is online. Releases up to
@@ -48,6 +53,8 @@ package struct DiskStatus: Codable, Equatable, Sendable {
         case waitingPaths = "waiting_paths"
         case rejectedPaths = "rejected_paths"
         case sharedFileSystems = "shared_file_systems"
+        case spoolByteCount = "spool_bytes"
+        case freeInodeCounts = "free_inodes"
         case defaultRedundancy = "default_redundancy"
     }
 }

@@ -136,7 +136,7 @@ def sixteen_uploads_onto_disks_that_are_their_etcds_too_fill_none(bench):
             with contextlib.ExitStack() as looking:
                 watches = [looking.enter_context(FreeSpaceWatch(disk)) for disk in made]
                 # What waits for other peers waits on such a disk, too.
-                bench.note = upload_sixteen(bench, cluster, root, kept, free // 20, 'upload through another peer')
+                bench.note = upload_sixteen(bench, cluster, root, kept, free // 20, 'upload through another server')
             for peer in cluster.peers:
                 expect('the disk is full' not in peer.log_text, 'etcd was in need:\n%s', peer.log_text)
             least = min(watch.least for watch in watches)
@@ -220,7 +220,7 @@ def what_the_disk_of_a_coordinator_cannot_pass_on_is_refused_before_it_is_full(b
             **copies(1), **parameters)
         if not added.root:
             expect_no_space(added, 'upload %d of %d bytes' % (number, size))
-            expect('upload through another peer' in added.error['message'], 'refused for: %s', added.error)
+            expect('upload through another server' in added.error['message'], 'refused for: %s', added.error)
         return added.root
 
     with small_disk(bench, 280 * MIB) as disk, Cluster(bench, peers=0) as cluster:

@@ -1,0 +1,14 @@
+import ShardPlanner
+
+extension PinsetState {
+    /// Whether the shards of an upload end early where space is scarce. A request that specifies the
+    /// shard size gets exactly those shards, and the writes that free space have the reserve.
+    package func shrinksShards(of options: UploadOptions) -> Bool {
+        options.purpose == .content && options.shardLimitByteCount != nil
+            && options.request?.setsShardLimit == false && reserveAccess(of: options) == .none
+    }
+
+    package func shardRoom(for policy: AllocationPolicy, upTo limit: Int) -> ShardRoom {
+        ShardRoom(for: policy, among: capacities, in: failureDomain, by: ranking, upTo: limit)
+    }
+}
