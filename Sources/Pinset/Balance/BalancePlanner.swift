@@ -26,8 +26,10 @@ package struct BalancePlanner: Sendable {
         /// No target was found, so only a later plan searches again.
         var isStuck = false
 
+        /// Above 1 for a holder that has more than its capacity, which can be 0.
         func fill(adding byteCount: Int = 0) -> Double {
-            Double(usedByteCount + byteCount) / Double(capacityByteCount)
+            let used = Double(usedByteCount + byteCount)
+            return capacityByteCount > 0 ? used / Double(capacityByteCount) : 1 + used
         }
     }
 
@@ -57,7 +59,9 @@ package struct BalancePlanner: Sendable {
         _ state: PinsetState, moveLimit: Int, after arrived: [CopyMove] = [],
         stuck: Set<PeerID> = []
     ) {
-        let able = state.holders.filter { $0.isReliable && $0.capacityByteCount > 0 }
+        let able = state.holders.filter {
+            $0.isReliable && ($0.capacityByteCount > 0 || $0.copyCount > 0)
+        }
         self.moveLimit = moveLimit
         holders = able.map {
             Holder(
@@ -101,7 +105,7 @@ package struct BalancePlanner: Sendable {
     /// A holder that is above the mean by more than the tolerance has to give the rest away.
     private var leastByteCount: Int {
         let used = holders.reduce(0.0) { $0 + Double($1.usedByteCount) }
-        let mean = used / holders.reduce(0.0) { $0 + Double($1.capacityByteCount) }
+        let mean = used / max(1, holders.reduce(0.0) { $0 + Double($1.capacityByteCount) })
         return holders.reduce(0) { sum, holder in
             let most = (mean + PinsetState.balanceTolerance) * Double(holder.capacityByteCount)
             return sum + max(0, holder.usedByteCount - Int(min(most, 0x1p62)))

@@ -70,6 +70,16 @@ struct GrowthTests {
         #expect(planner.ruleCheckCount <= moveCount + 4)
     }
 
+    @Test(arguments: [0, 1000]) func aRebalanceEmptiesAnOverfullDisk(capacity: Int) throws {
+        var cluster = try Self.cluster(diskSizes: [1 << 22, 1 << 22, 1 << 22])
+        try cluster.add("root", (0..<20).map { "s\($0)" }, as: "2+1")
+        let disk = DatasetCluster.disk("a1")
+        try cluster.run(.setCapacity(disk, byteCount: capacity))
+        #expect(try Self.rebalance(&cluster) > 0)
+        #expect(cluster.state.peer(disk)?.copyCount == 0)
+        try Self.expectNoRepair(&cluster)
+    }
+
     @Test func activatingSharesMovesNothing() throws {
         var cluster = try Self.cluster(diskSizes: [1, 1, 1, 4, 4].map { $0 << 20 }, version: 7)
         try cluster.add("root", (0..<40).map { "s\($0)" }, as: "4+2")
