@@ -4,36 +4,29 @@ import Pinset
 import ShardPlanner
 
 extension CapacityDocument {
-    /// Smaller shards are never advised.
-    private static let smallestShardByteCount = 4 << 20
-
     package init(
-        _ outlook: CapacityOutlook, for policy: AllocationPolicy, shardByteCount: Int,
+        _ given: CapacityOutlook, for policy: AllocationPolicy, shardByteCount: Int,
         refusesWeaker: Bool
     ) {
-        let demand = UsableCapacity.Demand(
-            policy, shardByteCount: shardByteCount, in: outlook.failureDomain, by: outlook.ranking)
-        let usable = UsableCapacity(for: demand, on: outlook.disks)
+        var outlook = given
+        outlook.settle()
+        let estimate = Estimate(outlook, policy: policy, shardByteCount: shardByteCount)
+        let usable = estimate.usable(on: outlook.disks)
         let accepted = usable.tiers.prefix {
             !refusesWeaker || !$0.tolerance.losesDomain(of: usable.tiers[0].tolerance)
         }
-        var tiers: [Tier] = []
-        for tier in accepted {
-            // Tiers that differ only in the daemons that they survive read alike.
-            let tolerated = ToleratedFailures(tier.tolerance, hasDisks: outlook.hasDisks)
-            let earlier = tiers.last?.toleratedFailures == tolerated ? tiers.removeLast().bytes : 0
-            tiers.append(Tier(bytes: earlier + tier.byteCount, toleratedFailures: tolerated))
+        var tiers = Self.tiers(of: accepted, hasDisks: outlook.hasDisks)
+        if outlook.peerWithoutSpool != nil {
+            tiers = tiers.prefix(1).map { Tier(bytes: 0, toleratedFailures: $0.toleratedFailures) }
         }
         self.init(redundancy: RedundancyDocument(policy.redundancy), tiers: tiers)
         if accepted.count < usable.tiers.count {
             refusedBytes = usable.tiers.dropFirst(accepted.count).reduce(0) { $0 + $1.byteCount }
         }
-        zoneAlternative = demand.zoneAlternative(on: outlook.disks).map {
+        zoneAlternative = estimate.demand.zoneAlternative(on: outlook.disks).map {
             ToleratedFailures($0, hasDisks: outlook.hasDisks)
         }
-        limitedBy = Self.names(of: Set(usable.limitingDisks), in: outlook)
-        let assumed = max(Self.smallestShardByteCount, (usable.shardByteCount >> 20) << 20)
-        if totalBytes > assumed, shardByteCount / 2 > assumed { shardBytes = assumed }
+        nameLimit(of: usable, estimate)
         if outlook.disks.contains(where: { $0.state != .up && $0.state != .draining }) {
             omitsOfflineSpace = true
         }
@@ -42,11 +35,56 @@ extension CapacityDocument {
             (empty[index].usedByteCount, empty[index].reservedByteCount) = (0, 0)
         }
         bytesIfEmpty = max(
-            protectedBytes, UsableCapacity(for: demand, on: empty).protectedByteCount)
-        guard outlook.hasData, let rebalanced = outlook.rebalanced()
-        else { return }
-        let freed = UsableCapacity(for: demand, on: rebalanced).protectedByteCount
-        if freed > protectedBytes + bytesIfEmpty / 50 { bytesAfterRebalance = freed }
+            protectedBytes, UsableCapacity(for: estimate.demand, on: empty).protectedByteCount)
+        if outlook.hasData { addMoves(estimate) }
+    }
+
+    private static func tiers(of accepted: some Sequence<UsableCapacity.Tier>, hasDisks: Bool)
+        -> [Tier]
+    {
+        var tiers: [Tier] = []
+        for tier in accepted {
+            // Tiers that differ only in the daemons that they survive read alike.
+            let tolerated = ToleratedFailures(tier.tolerance, hasDisks: hasDisks)
+            let earlier = tiers.last?.toleratedFailures == tolerated ? tiers.removeLast().bytes : 0
+            tiers.append(Tier(bytes: earlier + tier.byteCount, toleratedFailures: tolerated))
+        }
+        return tiers
+    }
+
+    private mutating func nameLimit(of usable: UsableCapacity, _ estimate: Estimate) {
+        let outlook = estimate.outlook
+        if let peer = outlook.peerWithoutSpool {
+            limit = Limit.dataDirectory.rawValue
+            limitedBy = outlook.names[peer].map { [$0] } ?? []
+            return
+        }
+        let lacking = Set(outlook.disks.filter(estimate.lacksInodes).map(\.peer))
+        if !lacking.isEmpty { limit = Limit.inodes.rawValue }
+        limitedBy = Self.names(
+            of: lacking.isEmpty ? Set(usable.limitingDisks) : lacking, in: outlook)
+    }
+
+    private mutating func addMoves(_ estimate: Estimate) {
+        let outlook = estimate.outlook
+        var found = Moves()
+        found.drainBytes = outlook.moves.drainByteCount
+        found.repairBytes = outlook.moves.repairByteCount
+        switch outlook.moves.obstacle {
+        case .space, .margin: found.drainStalls = true
+        case .protection: found.drainWeakens = true
+        case nil: break
+        }
+        if let rebalanced = outlook.rebalanced() {
+            for (disk, after) in zip(outlook.disks, rebalanced) where disk.state == .up {
+                found.rebalanceBytes += max(0, disk.usedByteCount - after.usedByteCount)
+            }
+            let freed = estimate.usable(on: rebalanced).protectedByteCount
+            if freed > protectedBytes + bytesIfEmpty / 50, outlook.peerWithoutSpool == nil {
+                bytesAfterRebalance = freed
+            }
+        }
+        if found != Moves() { moves = found }
     }
 
     /// A server stands for its disks if all that are up are among them.
@@ -60,6 +98,54 @@ extension CapacityDocument {
             disks += own.compactMap { outlook.names[$0] }
         }
         return servers.isEmpty ? disks.sorted() : servers
+    }
+}
+
+/// What fits with one policy on the disks of an outlook, in any state of use.
+private struct Estimate {
+    /// The lowest `cluster.shard-size`, to which shards shrink as the disks fill.
+    private static let smallShardByteCount = 4 << 20
+
+    let outlook: CapacityOutlook
+    let demand: UsableCapacity.Demand
+    /// What one shard of the full size puts on a disk.
+    private let fileByteCount: Int
+    private let dataCount: Int
+
+    init(_ outlook: CapacityOutlook, policy: AllocationPolicy, shardByteCount: Int) {
+        self.outlook = outlook
+        dataCount = policy.erasure?.dataCount ?? 1
+        fileByteCount = max(1, shardByteCount / dataCount)
+        // Shards shrink, so even the smallest disk is left with little unused space.
+        let smallest = outlook.disks.map(\.capacityByteCount).filter { $0 > 0 }.min() ?? 0
+        let shrunk = max(Self.smallShardByteCount, min(smallest, 1 << 50) / 50 * dataCount)
+        demand = UsableCapacity.Demand(
+            policy, shardByteCount: min(shardByteCount, shrunk), in: outlook.failureDomain,
+            by: outlook.ranking)
+    }
+
+    func usable(on disks: [PeerCapacity]) -> UsableCapacity {
+        let limited = disks.map { disk in
+            var limited = disk
+            limited.capacityByteCount -= disk.freeByteCount - writableByteCount(on: disk)
+            return limited
+        }
+        return UsableCapacity(for: demand, on: limited)
+    }
+
+    func lacksInodes(_ disk: PeerCapacity) -> Bool {
+        disk.state == .up
+            && (outlook.freeInodeCounts[disk.peer] == 0
+                || writableByteCount(on: disk) < disk.freeByteCount)
+    }
+
+    /// The free bytes for which a disk has inodes. Each file takes one, and has the size of its shard.
+    private func writableByteCount(on disk: PeerCapacity) -> Int {
+        guard let count = outlook.freeInodeCounts[disk.peer] else { return disk.freeByteCount }
+        let size = min(
+            fileByteCount,
+            max(Self.smallShardByteCount / dataCount, disk.freeByteCount / ShardRoom.divisor))
+        return Int(min(Int128(disk.freeByteCount), Int128(max(0, count)) * Int128(size)))
     }
 }
 

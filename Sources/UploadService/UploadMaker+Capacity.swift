@@ -12,9 +12,10 @@ package struct DoesNotFit: CodedError {
         let outage =
             capacity.omitsOfflineSpace == true
             ? " while a server or disk is down, so see ingest-cli health first" : ""
+        let limit = capacity.limitMessage.map { ". \($0)" } ?? ""
         description =
             "about \(ByteCountText.text(min(byteCount, capacity.totalBytes))) of \(ByteCountText.text(byteCount)) fit "
-            + "with \(capacity.redundancy.phrase)\(outage): \(cause)"
+            + "with \(capacity.redundancy.phrase)\(outage): \(cause)\(limit)"
     }
 }
 
@@ -68,9 +69,14 @@ extension UploadMaker {
         let (outlook, refuses) = try await peer.driver.read(.applied) {
             (CapacityOutlook($0), $0.refusesWeakerPlacement(with: options))
         }
-        return CapacityDocument(
+        var capacity = CapacityDocument(
             outlook, for: options.policy,
             shardByteCount: min(byteCount, options.shardLimitByteCount ?? .max),
             refusesWeaker: refuses)
+        if !capacity.limitedBy.isEmpty, owners.hasAccessControl {
+            let token = try await owners.token(for: options)
+            if token?.mayListAllPins != true { capacity.limitedBy = [] }
+        }
+        return capacity
     }
 }

@@ -1,6 +1,6 @@
 import ArgumentParser
 import IngestAPI
-import ShardPlanner
+import IngestClient
 
 struct ReadOnlyCommand: AsyncParsableCommand {
     enum Wish: String, ExpressibleByArgument, CaseIterable {
@@ -42,7 +42,7 @@ struct ReadOnlyCommand: AsyncParsableCommand {
 struct RebalanceCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rebalance",
-        abstract: "Plan, start or pause replica moves that even out disk usage.",
+        abstract: "Plan, start or pause the moves that even out disk usage.",
         discussion: """
             Disks are balanced when their usage differs by less than 5 percentage points. Moves \
             are limited by cluster.repair-rate and continue until the disks are balanced or you \
@@ -69,70 +69,31 @@ struct RebalanceCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let plan = try await service.withClient { client in
+        try await service.withClient { client in
             if apply || pause { _ = try await client.setMode("balancing", isOn: apply) }
-            return try await client.balance()
-        }
-        if service.isJSON { return try Console.shared.printLine(JSONBody.encode(plan)) }
-        try print(plan)
-    }
-
-    private func print(_ plan: BalanceDocument) throws {
-        var table = TextTable([
-            plan.disks == nil ? "PEER" : "DISK", "CAPACITY", "USED", "AFTERWARDS",
-        ])
-        table.rightAligned = [1, 2, 3]
-        let holders = plan.disks ?? plan.peers
-        for peer in holders {
-            table.add(
-                [peerText(peer.id, peer.name), Self.text(peer.capacityBytes)]
-                    + [peer.bytesBefore, peer.bytesAfter].map {
-                        "\(Self.text($0)) \(Self.percentage($0, of: peer.capacityBytes))"
-                    })
-        }
-        try table.print()
-        let names = Dictionary(uniqueKeysWithValues: holders.map { ($0.id, $0.name) })
-        for move in plan.moves where moves {
-            let (from, to) = (move.fromDisk ?? move.from, move.toDisk ?? move.to)
-            try Console.shared.printLine(
-                "\(move.shard)  \(Self.text(move.bytes))  \(peerText(from, names[from])) -> "
-                    + peerText(to, names[to]))
-        }
-        let total = plan.moves.reduce(0) { $0 + $1.bytes }
-        let what =
-            switch plan.moves.count {
-            case 0: "nothing to move"
-            case BalanceDocument.moveLimit...:
-                "the first \(plan.moves.count) moves, of \(Self.text(total))"
-            case 1 where Console.shared.outputIsTerminal: "1 move of \(Self.text(total))"
-            default: "\(plan.moves.count) moves of \(Self.text(total))"
-            }
-        let state =
-            plan.isOn
-            ? "rebalancing is on (stop it with --pause)"
-            : "rebalancing is off (start it with --apply)"
-        guard Console.shared.outputIsTerminal else {
-            return try Console.shared.printLine(
-                "\(what), lower bound \(Self.text(plan.leastBytes)); \(state)")
-        }
-        try Console.shared.printLine("\(what); \(state)")
-        if let survived = plan.toleratedFailures {
-            try Console.shared.printLine(
-                "The moved data survives \(survived.phrase), also while it moves.")
-        }
-        if plan.moves.isEmpty, plan.leastBytes > 0 {
-            try Console.shared.printLine(
-                "The disks stay uneven, because no shard file can move to an emptier one now.")
-            try Console.shared.printLine("`ingest-cli capacity` shows what limits the cluster.")
+            let plan = try await client.balance()
+            if service.isJSON { return try Console.shared.printLine(JSONBody.encode(plan)) }
+            let view = RebalanceView(plan: plan, listsMoves: moves)
+            let lines =
+                Console.shared.outputIsTerminal
+                ? view.terminalLines(
+                    capacity: try await gain(of: plan, from: client),
+                    names: try await DiskNames(from: client))
+                : view.pipedLines
+            for line in lines { try Console.shared.printLine(line) }
         }
     }
 
-    private static func text(_ byteCount: UInt64) -> String {
-        ByteCountText.text(Int(clamping: byteCount))
-    }
-
-    private static func percentage(_ part: UInt64, of whole: UInt64) -> String {
-        let share = whole == 0 ? 0 : Double(part) / Double(whole)
-        return "(\(Int((share * 100).rounded())) %)"
+    /// What fits now and after the plan; `nil` if the service does not report that.
+    private func gain(of plan: BalanceDocument, from client: ServiceClient) async throws
+        -> CapacityDocument?
+    {
+        guard !plan.moves.isEmpty else { return nil }
+        do {
+            return try await client.plan(fileByteCounts: [], [], after: ClusterChange()).capacity
+        } catch ClientError.refused {
+            // Release 0.8.0 needs quorum for that. The plan itself is complete without it.
+            return nil
+        }
     }
 }

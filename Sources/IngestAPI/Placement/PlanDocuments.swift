@@ -56,9 +56,19 @@ package struct ServerUse: Equatable, Sendable, Codable {
     package var usedBytes = 0
     /// What the planned shards would add.
     package var addedBytes = 0
+    /// Releases up to 0.8.0 omit this and the following fields.
+    package var zone: String?
+    /// Present if the plan adds the server.
+    package var isNew: Bool?
+    /// The disks that the other figures omit.
+    package var downDisks: Int?
+    package var drainingDisks: Int?
 
     private enum CodingKeys: String, CodingKey {
-        case name, disks
+        case name, disks, zone
+        case isNew = "new"
+        case downDisks = "down_disks"
+        case drainingDisks = "draining_disks"
         case capacityBytes = "capacity_bytes"
         case usedBytes = "used_bytes"
         case addedBytes = "added_bytes"
@@ -90,10 +100,10 @@ package struct ClusterChange: Equatable, Sendable, Codable {
                 let bytes = ByteSize.parse(String(factors[factors.count - 1])), count > 0,
                 bytes > 0, placed.last != ""
             else { return nil }
-            server = String(sides[0])
+            server = TextFile.trimmed(String(sides[0]))
             self.count = count
             self.bytes = bytes
-            zone = placed.count == 2 ? String(placed[1]) : nil
+            zone = placed.count == 2 ? TextFile.trimmed(String(placed[1])) : nil
         }
     }
 

@@ -46,9 +46,11 @@ package struct BalanceDocument: Equatable, Sendable, Codable {
         package var capacityBytes: UInt64
         package var bytesBefore: UInt64
         package var bytesAfter: UInt64
+        /// `down` or `draining` if it takes no part. Releases up to 0.8.0 omit it.
+        package var state: String?
 
         private enum CodingKeys: String, CodingKey {
-            case id, name
+            case id, name, state
             case capacityBytes = "capacity_bytes"
             case bytesBefore = "bytes_before"
             case bytesAfter = "bytes_after"

@@ -18,6 +18,35 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
         }
     }
 
+    /// What limits the first tier, other than the bytes on the disks.
+    package enum Limit: String, Sendable {
+        case inodes
+        /// That of the responding server, through which its uploads pass.
+        case dataDirectory = "data_directory"
+    }
+
+    /// Raw bytes that move between disks. The tiers allow for those of drains and repair.
+    package struct Moves: Equatable, Sendable, Codable {
+        package var drainBytes = 0
+        package var repairBytes = 0
+        /// What a rebalance would move after those.
+        package var rebalanceBytes = 0
+        /// Present if the data of a drain does not fit on the other disks.
+        package var drainStalls: Bool?
+        /// Present if it fits only with less protection.
+        package var drainWeakens: Bool?
+
+        private enum CodingKeys: String, CodingKey {
+            case drainBytes = "drain_bytes"
+            case repairBytes = "repair_bytes"
+            case rebalanceBytes = "rebalance_bytes"
+            case drainStalls = "drain_stalls"
+            case drainWeakens = "drain_weakens"
+        }
+
+        package init() {}
+    }
+
     package let redundancy: RedundancyDocument
     /// The best protection comes first, even if nothing fits with it. Empty if too few disks are up.
     package let tiers: [Tier]
@@ -25,13 +54,19 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
     package let message: String
     /// The servers, or else the disks, that end the first tier while others have space.
     package var limitedBy: [String] = []
+    /// A `Limit` of those in `limitedBy`; absent for their space.
+    package var limit: String?
+    /// Absent if nothing would move, or if that was not estimated.
+    package var moves: Moves?
+    /// Present if the figures come from a state that may be outdated.
+    package var lacksQuorum: Bool?
     /// The first tier after a rebalance, if that was estimated and is clearly larger.
     package var bytesAfterRebalance: Int?
     /// What the first tier would hold if all disks were empty.
     package var bytesIfEmpty = 0
     /// Present if `cluster.refuse-weaker-placement` excludes further tiers.
     package var refusedBytes: Int?
-    /// The shard size that the figures assume. Present if the disks are too small for the usual one.
+    /// From release 0.8.0, whose shards do not shrink: the shard size that small disks need.
     package var shardBytes: Int?
     /// Present if a server or disk is down, whose space the figures omit.
     package var omitsOfflineSpace: Bool?
@@ -41,7 +76,8 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
     package var isLimitedByQuota: Bool?
 
     private enum CodingKeys: String, CodingKey {
-        case redundancy, tiers, message
+        case redundancy, tiers, message, limit, moves
+        case lacksQuorum = "lacks_quorum"
         case limitedBy = "limited_by"
         case bytesAfterRebalance = "bytes_after_rebalance"
         case bytesIfEmpty = "bytes_if_empty"
@@ -66,8 +102,13 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
     /// Names the quota, or the servers or disks in `limitedBy`.
     package var limitMessage: String? {
         if isLimitedByQuota == true { return "Your quota limits this." }
-        guard !limitedBy.isEmpty else { return nil }
-        return "The space on \(Self.list(limitedBy)) limits this."
+        let names = limitedBy.isEmpty ? nil : Self.list(limitedBy)
+        switch limit.flatMap(Limit.init) {
+        case .dataDirectory:
+            return "The data directory of \(names ?? "the server") is too full to receive uploads."
+        case .inodes: return "The free inodes on \(names ?? "some disks") limit this."
+        case nil: return names.map { "The space on \($0) limits this." }
+        }
     }
 
     /// For content that would not get the best protection. It has only ASCII characters and no names.

@@ -38,6 +38,19 @@ extension HealthModel {
         return issue
     }
 
+    /// Labels that differ only in case are probably meant to be the same.
+    var labelNotes: [String] {
+        func notes(_ labels: [String], setting: String, noun: String) -> [String] {
+            Dictionary(grouping: Set(labels)) { $0.lowercased() }.values.filter { $0.count > 1 }.map
+            {
+                "the \(noun) \(CapacityDocument.list($0.sorted())) differ only in case, but count "
+                    + "as separate; if they are the same, correct \(setting)"
+            }.sorted()
+        }
+        return notes(observed.members.compactMap(\.zone), setting: "peer.zone", noun: "zones")
+            + notes(observed.members.compactMap(\.host), setting: "peer.host", noun: "hosts")
+    }
+
     var placementNotes: [String] {
         let (onHost, inZone) = (
             observed.roots.shardsSharingAHost, observed.roots.shardsNeedingEveryZone

@@ -107,7 +107,10 @@ extension HealthModel {
         if !observed.hasQuorum || observed.etcdStorage.isFull || observed.isReadOnly {
             return .init("rejected", isCritical: true)
         }
-        guard let failure = observed.placementFailure else { return .init("accepted") }
+        guard let failure = observed.placementFailure else {
+            guard observed.disk.lacksSpool else { return .init("accepted") }
+            return .init("rejected by this server", isCritical: true)
+        }
         return .init(
             failure.sparesSmallUploads ? "large ones are rejected" : "rejected", isCritical: true)
     }

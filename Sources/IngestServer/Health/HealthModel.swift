@@ -17,7 +17,7 @@ struct HealthModel {
             consensusIssues, etcdStorageIssues, dataIssues, placementIssues, recordIssues,
             codecIssues, compressionIssues, peerIssues, diskIssues, rejectedDiskIssues, clockIssues,
             drainIssues,
-            spaceIssues, modeIssues,
+            spaceIssues, dataDirectoryIssues, modeIssues,
             tokenIssues, certificateIssues,
             recoveryIssues,
         ]
@@ -26,6 +26,7 @@ struct HealthModel {
             voterNotes, replicaNotes, placementNotes, recoveryNotes, unknownFileNotes, clockNotes,
             versionNotes, defaultNotes, diskNotes, maintenanceNotes, uploadNotes, importNotes,
             decompressionNotes, balanceNotes, rotationNotes, encryptionNotes, scrubNotes, nameNotes,
+            fileSystemNotes, labelNotes,
         ]
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,

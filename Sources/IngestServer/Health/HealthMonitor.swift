@@ -105,10 +105,10 @@ struct HealthMonitor: Sendable {
             complete.observeData(in: state)
             return complete
         }
-        // Only a remedy needs the effect of a rebalance, which takes a pass over all placements.
+        // Pending moves and the effect of a rebalance take a pass over all placements.
         let isShort =
             observed.roots.shards.misplaced > 0
-            || observed.holders.contains(where: HealthModel.isNearlyFull)
+            || observed.holders.contains { HealthModel.isNearlyFull($0) || $0.isDraining }
         observed.observeCapacity(
             try await driver.read { CapacityOutlook($0, withData: isShort) },
             for: try defaultPolicy(),
@@ -199,6 +199,14 @@ struct HealthMonitor: Sendable {
 
     func voters(refresh: Bool) async throws -> HealthObservations.Voters {
         try await voterProbe.value(refresh: refresh)
+    }
+
+    /// What the peers report about their disks.
+    ///
+    /// - Parameter ofOthers: Can wait for probes to time out.
+    func diskStatuses(ofOthers: Bool) async throws -> [(peer: PeerID, disk: DiskStatus)] {
+        guard ofOthers else { return [(localID, liveness.localDisk)] }
+        return HealthModel(try await reachability(refresh: false)).disks
     }
 
     /// The policy of uploads to this peer that specify none.

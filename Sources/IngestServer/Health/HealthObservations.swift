@@ -66,6 +66,8 @@ struct HealthObservations: Sendable {
     var placementFailure: PlacementFailure?
     /// With the default redundancy.
     var capacity: CapacityDocument?
+    /// The observer's default.
+    var shardByteCount = 0
     /// The servers or disks that leave no space for a shard with the best protection.
     var fullServers: [String] = []
     /// The disks that a rebalance would leave as full as they are.
@@ -119,14 +121,21 @@ extension HealthObservations {
     }
 
     mutating func observeCapacity(
-        _ outlook: CapacityOutlook, for policy: AllocationPolicy, shardByteCount: Int,
+        _ given: CapacityOutlook, for policy: AllocationPolicy, shardByteCount: Int,
         refusesWeaker: Bool
     ) {
+        var outlook = given
+        outlook.observe(HealthModel(self).disks, receiver: observer)
+        outlook.settle()
+        self.shardByteCount = shardByteCount
         let estimate = CapacityDocument(
             outlook, for: policy, shardByteCount: shardByteCount, refusesWeaker: refusesWeaker)
         capacity = estimate
-        if estimate.protectedBytes < shardByteCount { fullServers = estimate.limitedBy }
-        if estimate.refusedBytes != nil, estimate.totalBytes == 0, placementFailure == nil {
+        // A full data directory has its own issue, and says nothing about the disks.
+        let hasSpool = outlook.peerWithoutSpool == nil
+        if hasSpool, estimate.protectedBytes < shardByteCount { fullServers = estimate.limitedBy }
+        if hasSpool, estimate.refusedBytes != nil, estimate.totalBytes == 0, placementFailure == nil
+        {
             placementFailure = PlacementFailure(
                 text: "\(Refusal.weakerPlacement)", sparesSmallUploads: true)
         }

@@ -28,10 +28,12 @@ extension BalanceDocument {
         func usage(of record: PeerRecord, on holders: Set<PeerID>) -> Peer {
             let before = record.usedByteCount + record.reservedByteCount
             let after = holders.reduce(before) { $0 + (growth[$1] ?? 0) }
-            return Peer(
+            var usage = Peer(
                 id: record.peer.description, name: record.name,
                 capacityBytes: UInt64(record.capacityByteCount), bytesBefore: UInt64(before),
                 bytesAfter: UInt64(max(0, after)))
+            usage.state = record.status != .up ? "down" : record.isDraining ? "draining" : nil
+            return usage
         }
         self.init(
             isOn: state.modes.contains(.balancing), leastBytes: UInt64(plan.leastByteCount),

@@ -68,9 +68,8 @@ struct UploadRoutes: Sendable {
                 traits: .filtersByToken
             ) { call in
                 try await call.withBody { body in
-                    try await maker.checkLog()
-                    return try .json(
-                        await PlanRoute(maker: maker).plan(body, call.query(), for: call.token))
+                    let route = PlanRoute(maker: maker, monitor: monitor)
+                    return try .json(await route.plan(body, call.query(), for: call.token))
                 }
             },
         ]

@@ -3,44 +3,73 @@ import ShardPlanner
 
 /// The disks and what they store, for estimates that run without holding the state.
 package struct CapacityOutlook: Sendable {
-    package private(set) var disks: [PeerCapacity]
+    /// Shards that have the same holders, and that may be stored anywhere.
+    struct Group {
+        let redundancy: Redundancy
+        let holders: [PeerID]
+        /// Before their redundancy.
+        let byteCount: Int
+
+        var byteCountPerHolder: Int { byteCount / (redundancy.scheme?.dataCount ?? 1) }
+    }
+
+    package internal(set) var disks: [PeerCapacity]
     package private(set) var failureDomain: FailureDomain
     package let ranking: Ranking
     /// Whether any peer has more than its data directory.
     package private(set) var hasDisks: Bool
-    /// Whether `rebalanced` knows what the disks store.
-    package private(set) var hasData: Bool
+    /// Whether `settle` and `rebalanced` know what the disks store.
+    package let hasData: Bool
     /// Of peers and disks.
     package private(set) var names: [PeerID: String] = [:]
-    /// The bytes of the shards that a rebalance may put anywhere, before their redundancy.
-    private var movable: [Redundancy: Int] = [:]
-    /// What their files take on each disk.
-    private var movableOnDisk: [PeerID: Int] = [:]
-    /// The files on removed disks that a rebalance does not move.
-    private var displacedByteCount = 0
+    /// The files that each holder can still create, as far as that is known.
+    package var freeInodeCounts: [PeerID: Int] = [:]
+    /// The peer that would receive the uploads, if its data directory has no space for a spool.
+    package var peerWithoutSpool: PeerID?
+    /// What `settle` has assumed.
+    package internal(set) var moves = Moves()
 
-    /// - Parameter withData: Reads all placements, which `rebalanced` needs.
+    /// Emptied by `settle`.
+    var groups: [Group] = []
+    /// The bytes of all groups, before their redundancy.
+    private(set) var movable: [Redundancy: Int] = [:]
+    /// What their files take on each disk.
+    var movableOnDisk: [PeerID: Int] = [:]
+    /// The holders that are draining, or that a plan removes.
+    var leaving: Set<PeerID>
+    /// The holders that a plan removes.
+    private(set) var removed: Set<PeerID> = []
+    /// The disks that have failed on a running server. Their drain is a repair.
+    let failed: Set<PeerID>
+    /// The files on removed disks that belong to no group.
+    var displacedByteCount = 0
+
+    /// - Parameter withData: Reads all placements.
     package init(_ state: PinsetState, withData: Bool = false) {
         disks = state.capacities
         failureDomain = state.failureDomain
         ranking = state.ranking
         hasDisks = state.hasDisks
         hasData = withData
+        leaving = Set(state.drainingHolders)
+        failed = Set(
+            state.holders.filter { !$0.isUp && state.peers[$0.owner]?.isUp == true }.map(\.peer))
         for record in state.members + state.holders {
             names[record.peer] = record.name.isEmpty ? record.peer.description : record.name
         }
         guard withData else { return }
-        let groups = state.placements.groups {
+        let placed = state.placements.groups {
             $0.kind != .fragment && $0.isPinned && !$0.redundancy.isEverywhere
-                && $0.demands.allSatisfy(\.allowed.isEmpty)
+                && $0.demands.allSatisfy(\.allowed.isEmpty) && $0.hasOnlyItsForm
         }
-        for group in groups {
-            let (placement, byteCount) = (group.placement, max(0, group.total.fileByteCount))
-            guard placement.files.count == placement.redundancy.targetFileCount else { continue }
-            movable[placement.redundancy, default: 0].addClamping(byteCount)
-            for holder in placement.holders {
-                movableOnDisk[holder, default: 0].addClamping(
-                    byteCount / (placement.redundancy.scheme?.dataCount ?? 1))
+        for found in placed {
+            let group = Group(
+                redundancy: found.placement.redundancy, holders: found.placement.holders,
+                byteCount: max(0, found.total.fileByteCount))
+            groups.append(group)
+            movable[group.redundancy, default: 0].addClamping(group.byteCount)
+            for holder in group.holders {
+                movableOnDisk[holder, default: 0].addClamping(group.byteCountPerHolder)
             }
         }
     }
@@ -65,50 +94,24 @@ package struct CapacityOutlook: Sendable {
         names[disk.peer] = names[disk.peer] ?? "a new disk of \(server)"
     }
 
-    /// Assumes that a drain has moved the data of the removed disks.
-    ///
-    /// - Returns: Whether that data fits on the others.
-    package mutating func settle() -> Bool {
-        guard let settled = rebalanced() else { return false }
-        disks = settled
-        hasData = false
-        return true
-    }
-
-    /// Only `rebalanced` finds new places for the data of these disks.
+    /// Marks disks for `settle` to drain and remove.
     package mutating func remove(_ ids: Set<PeerID>) {
-        for disk in disks where ids.contains(disk.peer) {
+        for (index, disk) in disks.enumerated() where ids.contains(disk.peer) {
+            disks[index].state = .draining
+            removed.insert(disk.peer)
+            guard leaving.insert(disk.peer).inserted else { continue }
             displacedByteCount.addClamping(
                 max(0, disk.usedByteCount - movableOnDisk[disk.peer, default: 0]))
         }
-        disks.removeAll { ids.contains($0.peer) }
     }
 
     /// The disks after a rebalance, each as full as that may leave it.
     ///
     /// - Returns: `nil` if the stored data does not fit on them.
     package func rebalanced() -> [PeerCapacity]? {
-        var result = disks
-        for index in result.indices {
-            result[index].usedByteCount -= min(
-                disks[index].usedByteCount, movableOnDisk[disks[index].peer, default: 0])
-        }
-        var stored = movable
-        stored[.replicas(min: 1, max: 1), default: 0].addClamping(displacedByteCount)
-        // The widest forms have the least choice.
-        for (redundancy, byteCount) in stored.sorted(by: {
-            ($0.key.targetFileCount, $0.value) > ($1.key.targetFileCount, $1.value)
-        }) {
-            let policy = AllocationPolicy.replicas(upTo: 1, on: []).with(redundancy, on: [])
-            // Small shards leave no remainders, which would look like freed space.
-            let placed = UsableCapacity(
-                for: .init(policy, shardByteCount: 4096, in: failureDomain, by: ranking),
-                on: result,
-                upTo: byteCount)
-            guard placed.tiers.reduce(0, { $0 + $1.byteCount }) >= byteCount - byteCount / 100 - 1
-            else { return nil }
-            result = placed.filledDisks
-        }
+        let placed = place(movable, on: disks(without: movableOnDisk))
+        guard placed.fits else { return nil }
+        var result = placed.disks
         // A rebalance stops when the disks are nearly as full as each other.
         for (index, disk) in disks.enumerated()
         where result[index].usedByteCount < disk.usedByteCount {
@@ -117,5 +120,49 @@ package struct CapacityOutlook: Sendable {
                 disk.usedByteCount, result[index].usedByteCount + margin)
         }
         return result
+    }
+
+    func disks(without byteCounts: [PeerID: Int]) -> [PeerCapacity] {
+        disks.map { disk in
+            var emptied = disk
+            emptied.usedByteCount -= min(disk.usedByteCount, byteCounts[disk.peer, default: 0])
+            return emptied
+        }
+    }
+
+    func demand(for redundancy: Redundancy) -> UsableCapacity.Demand {
+        let policy = AllocationPolicy.replicas(upTo: 1, on: []).with(redundancy, on: [])
+        // Small shards leave no remainders, which would look like freed space.
+        return .init(policy, shardByteCount: 4096, in: failureDomain, by: ranking)
+    }
+
+    /// Stores as much of the shards as fits.
+    ///
+    /// - Returns: Also the bytes that do not get the best protection.
+    func place(_ shards: [Redundancy: Int], on disks: [PeerCapacity]) -> (
+        disks: [PeerCapacity], fits: Bool, weakerByteCount: Int
+    ) {
+        var result = (disks: disks, fits: true, weakerByteCount: 0)
+        // The widest forms have the least choice.
+        for (redundancy, byteCount) in shards.sorted(by: {
+            ($0.key.targetFileCount, $0.value) > ($1.key.targetFileCount, $1.value)
+        }) {
+            let placed = UsableCapacity(
+                for: demand(for: redundancy), on: result.disks, upTo: byteCount)
+            // The estimate allows for framing, which these sizes include already.
+            let enough = byteCount - byteCount / 256 - 4096
+            if placed.tiers.reduce(0, { $0 + $1.byteCount }) < enough { result.fits = false }
+            result.weakerByteCount.addClamping(max(0, enough - placed.protectedByteCount))
+            result.disks = placed.filledDisks
+        }
+        return result
+    }
+}
+
+extension Placement {
+    /// Whether the shard is stored, and is not being converted between replicas and fragments.
+    fileprivate var hasOnlyItsForm: Bool {
+        guard let scheme = redundancy.scheme else { return codings.isEmpty && !replicas.isEmpty }
+        return replicas.isEmpty && codings.map(\.scheme) == [scheme]
     }
 }

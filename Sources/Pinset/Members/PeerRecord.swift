@@ -93,8 +93,11 @@ package struct PeerRecord: Equatable, Sendable {
 
     /// The free bytes that leave it a tenth of its capacity. Negative if it is nearly full.
     package var spareByteCount: Int {
-        capacityByteCount - capacityByteCount / 10 - usedByteCount - reservedByteCount
+        Self.drainLimit(ofCapacity: capacityByteCount) - usedByteCount - reservedByteCount
     }
+
+    /// How far a drain fills a holder.
+    static func drainLimit(ofCapacity byteCount: Int) -> Int { byteCount - byteCount / 10 }
 
     /// The peer as placement sees it.
     package var capacity: PeerCapacity {

@@ -1858,7 +1858,7 @@ paths:
                 file_bytes: {type: array, maxItems: 100000, items: {type: integer, minimum: 1}}
                 change:
                   type: object
-                  description: Assumes other hardware, and also estimates a rebalance. It may be empty. file_bytes must be empty.
+                  description: Assumes other hardware, and also estimates pending moves and a rebalance. It may be empty, and needs no quorum. file_bytes must be empty, and a name must be that of a dataset. The status is 409 if the drain for a removal would stall.
                   properties:
                     add: {type: array, items: {type: object, required: [server, count, bytes], properties: {server: {type: string}, count: {type: integer}, bytes: {type: integer}, zone: {type: string}}}}
                     without: {type: array, description: 'Servers, peers, or disks as PEER:PATH.', items: {type: string}}
@@ -1877,7 +1877,7 @@ paths:
                   capacity: {$ref: '#/components/schemas/Capacity'}
                   tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
                   weaker_shards: {type: integer, description: The shards that would survive less because a server is full.}
-                  servers: {type: array, description: Raw space. Absent for a token that may not see the cluster., items: {type: object, required: [name, disks, capacity_bytes, used_bytes, added_bytes]}}
+                  servers: {type: array, description: Raw space. Absent for a token that may not see the cluster., items: {type: object, required: [name, disks, capacity_bytes, used_bytes, added_bytes], properties: {zone: {type: string}, new: {type: boolean}, down_disks: {type: integer}, draining_disks: {type: integer}}}}
         4XX: *failure
         5XX: *unable
 
@@ -2587,7 +2587,19 @@ components:
         bytes_after_rebalance: {type: integer, description: 'The first tier after a rebalance, if that was estimated and is clearly larger.'}
         bytes_if_empty: {type: integer}
         refused_bytes: {type: integer, description: The further space that cluster.refuse-weaker-placement excludes.}
-        shard_bytes: {type: integer, description: The shard size that the figures assume. Present if the disks are too small for the usual one.}
+        limit: {type: string, description: 'What limits those in limited_by, unless it is their space: inodes, or data_directory if that of the responding server is too full to receive uploads.'}
+        moves:
+          type: object
+          description: Raw bytes that move between disks. The tiers allow for those of drains and repair. Absent if there are none, or if they were not estimated.
+          required: [drain_bytes, repair_bytes, rebalance_bytes]
+          properties:
+            drain_bytes: {type: integer}
+            repair_bytes: {type: integer}
+            rebalance_bytes: {type: integer}
+            drain_stalls: {type: boolean, description: Present if the data of a drain does not fit on the other disks.}
+            drain_weakens: {type: boolean, description: Present if it fits only with less protection.}
+        lacks_quorum: {type: boolean, description: Present in a plan whose figures may be outdated.}
+        shard_bytes: {type: integer, description: 'Only from release 0.8.0, whose shards do not shrink: the shard size that small disks need.'}
         omits_offline_space: {type: boolean, description: Present if a server or disk is down.}
         limited_by_quota: {type: boolean, description: "Present if the quota of a restricted token's owner ends the tiers."}
         zone_alternative: {$ref: '#/components/schemas/ToleratedFailures', description: 'Present if new shards survive no zone, although they could at the cost of a server.'}

@@ -9,7 +9,8 @@ struct CapacityCommand: AsyncParsableCommand {
         abstract: "Show how much more data fits, now or with other servers.",
         discussion: """
             The figures are sizes of content, before replicas or parity. A plan changes nothing. \
-            With --without, it assumes that a drain and a rebalance have moved the data.
+            It assumes that drains and repair have moved their data, and fails if the drain for \
+            --without would stall.
 
             Examples:
               ingest-cli capacity
@@ -56,18 +57,18 @@ struct CapacityCommand: AsyncParsableCommand {
                 )
             }
             if service.isJSON { return try Console.shared.printLine(JSONBody.encode(capacity)) }
-            var lines = capacity.briefLines + capacity.weakerLines
-            if change != ClusterChange(),
-                let present = try await client.plan(
-                    fileByteCounts: [], query, after: ClusterChange()
-                ).capacity
-            {
-                lines += HealthText.wrapped(comparison(of: capacity, with: present), after: "")
+            var present: CapacityDocument?
+            if change != ClusterChange() {
+                present = try await client.plan(fileByteCounts: [], query, after: ClusterChange())
+                    .capacity
             }
-            if let servers = answer.servers {
-                lines += [""] + UseBar.table(of: servers, isPlan: false).shownLines
+            let view = CapacityView(
+                capacity: capacity, servers: answer.servers, change: change, present: present)
+            let isTerminal = Console.shared.outputIsTerminal
+            for line in isTerminal ? view.terminalLines : view.pipedLines {
+                try Console.shared.printLine(line)
             }
-            for line in lines { try Console.shared.printLine(line) }
+            for warning in view.warnings where !isTerminal { Console.shared.warn(warning) }
         }
     }
 
@@ -80,26 +81,5 @@ struct CapacityCommand: AsyncParsableCommand {
             throw ValidationError("--add '\(text)' needs a unit after the size, as in four=12x24TB")
         }
         return disks
-    }
-
-    private func comparison(of planned: CapacityDocument, with present: CapacityDocument) -> String
-    {
-        guard let today = present.tiers.first else { return "Without this change, nothing fits." }
-        let survived = today.toleratedFailures
-        let text =
-            today.bytes == 0
-            ? "Without this change, nothing more fits and survives \(survived.phrase)."
-            : "Without this change, \(ByteCountText.text(today.bytes)) fit and survive \(survived.phrase)."
-        let equallySafe = planned.tiers.filter {
-            $0.toleratedFailures.hosts >= survived.hosts
-                && $0.toleratedFailures.zones >= survived.zones
-        }.reduce(0) { $0 + $1.bytes }
-        if let best = planned.tiers.first?.toleratedFailures, best.hosts < survived.hosts {
-            return text
-                + " With it, the protection is weaker: shards survive \(best.phrase(insteadOf: survived))."
-        }
-        guard without.isEmpty, equallySafe < today.bytes - today.bytes / 50 else { return text }
-        return text
-            + " The change reduces that to \(ByteCountText.text(equallySafe)), because shards would first spread more widely."
     }
 }

@@ -14,7 +14,9 @@ extension CapacityDocument {
     }
 
     /// What happens to further data.
-    var weakerLines: [String] {
+    ///
+    /// - Parameter refusal: Says that further data is refused.
+    func weakerSentences(refusal: String) -> [String] {
         // The last few shards of a full cluster can each have their own tolerance.
         var texts = tiers.dropFirst().filter { $0.bytes > totalBytes / 100 }.map {
             "A further \(ByteCountText.text($0.bytes)) would survive \($0.toleratedFailures.phrase(insteadOf: tiers[0].toleratedFailures))."
@@ -26,14 +28,14 @@ extension CapacityDocument {
                     + "parity, would allow both.")
         }
         if refusedBytes != nil {
-            texts.append("Further uploads are refused (cluster.refuse-weaker-placement).")
+            texts.append("\(refusal) (cluster.refuse-weaker-placement).")
         }
         if let shardBytes {
             texts.append(
                 "The disks are small for the shard size, so a large upload fits only with "
                     + "--shard-size \(shardBytes >> 20)MiB.")
         }
-        return Self.wrapped(texts)
+        return texts
     }
 
     private static func wrapped(_ texts: [String]) -> [String] {

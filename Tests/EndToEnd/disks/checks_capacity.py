@@ -76,7 +76,8 @@ def a_full_server_is_foreseen_and_shown_in_every_view(bench):
         expect_words(client.run('capacity', '--without', 'p9', status=REFUSED)[1], 'p0, p1 and p2')
         expect_words(on_terminal(client, *add, '--dry-run'), 'survive 1 disk, but no server', 'lack of space on p0')
         for options in [], ['--dry-run']:
-            expect_words(strict.run(*add, *options, status=NO_SPACE)[1], 'MiB fit with', 'refuse-weaker-placement')
+            refusal = strict.run(*add, *options, status=NO_SPACE)[1]
+            expect_words(refusal, 'MiB fit with', 'refuse-weaker-placement', 'space on p0')
 
         expect_words(on_terminal(client, *add), 'may survive 1 disk, but no server', 'set@1', '1 file, 24 MiB; sent')
         eventually(lambda: is_filled(cluster.peers[1], 'p0'), 'repair does not use the rest of the small server')
@@ -127,7 +128,7 @@ def a_growing_shard_leaves_a_disk_that_is_too_small(bench):
         expect_newest_version(cluster.peers[1])
         client = Client(bench, cluster.peers[1].api)
         path = source(bench, 'piped', 30 * MIB) / 'data'
-        client.run('add', '--name', 'set', '--stdin-from-command', '--', 'cat', path)
+        client.run('add', '--name', 'set', '--shard-size', '100MiB', '--stdin-from-command', '--', 'cat', path)
         client.run('verify', 'set')
         eventually(
             lambda: not any(disk['reserved_bytes'] for disk in cluster.peers[1].listed_disks().values()),
@@ -141,7 +142,6 @@ def an_add_in_streams_that_just_fits_keeps_its_protection(bench):
         small = cluster.peers[0]
         expect_newest_version(small)
         client = Client(bench, small.api)
-        # Its only shard has one fragment on a disk of the small server.
         tree = source(bench, 'set', int(0.49 * fitting(client)))
         summary = on_terminal(client, 'add', '--no-progress', '--streams', 1, '--name', 'set', tree)
         expect_words(summary, 'survives 1 server')
@@ -150,14 +150,13 @@ def an_add_in_streams_that_just_fits_keeps_its_protection(bench):
 
 
 @mark('ci')
-def small_disks_and_an_outage_are_named_with_what_fits(bench):
+def small_disks_need_no_shard_size_and_an_outage_is_named(bench):
     sizes = [12 * MIB, 32 * MIB, 32 * MIB]
     with Servers(bench, peers=3, disks=2, erasure='2+1', capacities=sizes) as cluster:
         expect_newest_version(cluster.peers[0])
         client = Client(bench, cluster.peers[0].api)
-        expect_words(on_terminal(client, 'capacity'), 'fits only with --shard-size 4MiB')
         tree = source(bench, 'set', int(0.6 * fitting(client)))
-        add = ['add', '--no-progress', '--streams', 1, '--name', 'set', '--shard-size', '4MiB', tree]
+        add = ['add', '--no-progress', '--streams', 1, '--name', 'set', tree]
         expect_words(on_terminal(client, *add), 'survives 1 server')
         client.run('put', source(bench, 'small', 100), 'small/')
         expect_words(on_terminal(client, 'shards', 'why', 'small', 0), 'too small for an erasure code')
@@ -181,6 +180,6 @@ CHECKS = [
     an_import_warns_of_a_weaker_placement_while_it_runs,
     a_growing_shard_leaves_a_disk_that_is_too_small,
     an_add_in_streams_that_just_fits_keeps_its_protection,
-    small_disks_and_an_outage_are_named_with_what_fits,
+    small_disks_need_no_shard_size_and_an_outage_is_named,
     capacity_plans_servers_that_do_not_exist_yet,
 ]

@@ -683,7 +683,7 @@ def decisions_are_explained_again_and_planned_ahead(bench):
             'POST', '/plans?replication-min=2&replication-max=2', body=json.dumps({'file_bytes': [5 * MIB] * 4}).encode())
         planned = answer.json['shards']
         expect(len(planned) == 4 and all(len(set(peers)) == 2 for peers in planned), 'the plan is %s', planned)
-        answer = cluster.peers[2].api.request('POST', '/plans', body=json.dumps({'file_bytes': [101 * MIB]}).encode())
+        answer = cluster.peers[2].api.request('POST', '/plans', body=json.dumps({'file_bytes': [301 * MIB]}).encode())
         expect(answer.status == 507 and 'room' in answer.json['message'], 'a plan that cannot be: %s', answer)
         answer = cluster.peers[2].api.request('POST', '/plans', body=b'{"file_bytes": [0]}')
         expect(answer.status == 400, 'a shard without bytes: %s', answer)
