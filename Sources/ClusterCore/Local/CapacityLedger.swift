@@ -133,7 +133,11 @@ package final class CapacityLedger: Sendable {
         }
     }
 
-    func measuredCapacity() async throws -> Int {
+    func measuredCapacity() async throws -> Int { try await measure().byteCount }
+
+    /// - Returns: Also by how much the capacity may be too low, because a file that has arrived and is
+    ///   not sealed yet takes both its reservation and free space.
+    private func measure() async throws -> (byteCount: Int, uncertainByteCount: Int) {
         let (room, written) = try await measuredRoom()
         return try await workers.run { [self] in
             let space = try capacity.loadSpace()
@@ -147,7 +151,7 @@ package final class CapacityLedger: Sendable {
                 spoolByteCount: max(0, space.spoolByteCount(beside: room) + spooled),
                 freeInodeCount: space.freeInodeCount)
             lastLimits.withLock { $0 = limits }
-            return byteCount
+            return (byteCount, max(0, room.reservedByteCount - room.writtenByteCount))
         }
     }
 
@@ -252,11 +256,14 @@ package final class CapacityLedger: Sendable {
     }
 
     private func reportCapacityOnce() async throws {
-        let measured = try await measuredCapacity()
+        let (measured, uncertain) = try await measure()
         let record = try await driver.read { [id] in $0.peer(id) }
         let known = record?.capacityByteCount ?? 0
         guard record?.storesShards != false, CapacityGauge.isNoticeable(from: known, to: measured)
         else { return }
+        // Such a dip would refuse uploads that fit. If the space is really gone, the peer's own covers it.
+        let dip = min(uncertain, CapacityGauge.ownByteCount / 2)
+        guard measured > known || measured + dip < known else { return }
         try await driver.perform(.setCapacity(id, byteCount: measured))
         if record?.freeByteCount != 0 { try await warnIfFull() }
     }

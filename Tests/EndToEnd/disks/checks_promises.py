@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import errno
 import json
 import os
 import random
@@ -57,7 +58,11 @@ class Site:
 
 def use_inodes(path, leaving):
     for number in range(os.statvfs(path).f_favail - leaving):
-        (path / f'other-{number}').touch()
+        try:
+            (path / f'other-{number}').touch()
+        except OSError as error:
+            # The daemon has taken the last ones meanwhile.
+            expect(error.errno == errno.ENOSPC, 'cannot create a file: %s', error)
 
 
 def use_bytes(path, leaving):
@@ -97,30 +102,31 @@ def limited_installation(site, limit, generator):
     daemon = site.start(paths, *policy)
     client, first = Client(site, daemon.api), daemon.disks[0].id
     if limit in ('no inodes', 'few inodes'):
-        use_inodes(paths[0], 0 if limit == 'no inodes' else 32 + generator.randint(2, 4))
+        # A disk keeps 32 inodes for its records.
+        use_inodes(paths[0], 0 if limit == 'no inodes' else generator.randint(20, 33))
         wait_for_measurement(daemon, client, lambda report, _: report.get('limit') == 'inodes')
     if limit == 'overfull':
-        expect(upload(site, daemon, 'length', 'earlier', 8 * MIB), 'an empty cluster refuses 8 MiB')
+        expect(not refusal_of(site, daemon, 'length', 'earlier', 8 * MIB), 'an empty cluster refuses 8 MiB')
         use_bytes(paths[0], 20 * MIB)
         wait_for_measurement(daemon, client, lambda _, disks: disks[first]['capacity_bytes'] == 0)
     yield daemon
     daemon.stop()
 
 
-def upload(site, daemon, kind, name, size):
-    """Whether the content was stored. The only other outcome is a refusal for lack of space."""
+def refusal_of(site, daemon, kind, name, size):
+    """`None` if the content was stored. The only other outcome is a refusal for lack of space, which it returns."""
     content = random_bytes(name, size)
     if kind == 'streams':
         path = site.directory / name
         path.write_bytes(content)
         command = Client(site, daemon.api).start('add', '-Q', '--streams', 3, '--name', name, path)
-        command.end((DONE, NO_SPACE))
+        _, error = command.end((DONE, NO_SPACE))
         path.unlink()
-        return command.process.returncode == DONE
+        return None if command.process.returncode == DONE else error
     pieces = (content[start:start + MIB] for start in range(0, size, MIB))
     answer = daemon.api.request('PUT', f'/add/{name}/file', body=content if kind == 'length' else pieces)
     expect(answer.status == 200 or 'no-space' in str(answer.body), 'a %s ended with %s', kind, answer)
-    return answer.status == 200
+    return None if answer.status == 200 else str(answer)
 
 
 def fill(bench, seed):
@@ -135,13 +141,15 @@ def fill(bench, seed):
         sizes = [int((promised - error) * weight / sum(weights)) for weight in weights]
         jobs = [(generator.choice(KINDS), f'set-{number}', size) for number, size in enumerate(sizes)]
         with concurrent.futures.ThreadPoolExecutor(len(jobs)) as pool:
-            stored = list(pool.map(lambda job: upload(site, daemon, *job), jobs))
-        expect(all(stored), '%d bytes are promised, but of %s only %s are stored', promised, jobs, stored)
+            refusals = list(pool.map(lambda job: refusal_of(site, daemon, *job), jobs))
+        expect(
+            not any(refusals), '%d bytes are promised, but %s got %s; the disks are %s', promised, jobs, refusals,
+            [(disk['capacity_bytes'], disk['used_bytes']) for disk in daemon.listed_disks().values()])
         _, name, _ = generator.choice(jobs)
         client.run('verify', name)
         misplaced = daemon.api.get_json('/health/report')['shards'].get('misplaced', 0)
         expect(not misplaced, '%d shards lack the promised protection', misplaced)
-        expect(not upload(site, daemon, 'pipe', 'beyond', 2 * error), 'much more than %d bytes fit', promised)
+        expect(refusal_of(site, daemon, 'pipe', 'beyond', 2 * error), 'much more than %d bytes fit', promised)
 
 
 @mark('full', reduced=True)
@@ -171,7 +179,7 @@ def a_small_data_directory_is_reported(bench):
         expect_words(client.run('add', *options, site.directory / 'file', status=NO_SPACE)[1], 'data directory')
     (data / 'other').unlink()
     eventually(lambda: fitting(client), 'the free space is not noticed')
-    expect(upload(site, daemon, 'pipe', 'later', 10 * MIB), 'a pipe is refused')
+    expect(not refusal_of(site, daemon, 'pipe', 'later', 10 * MIB), 'a pipe is refused')
     daemon.stop()
 
 
@@ -181,7 +189,7 @@ def a_rebalance_relieves_a_disk_that_other_files_have_filled(bench):
     paths = [site.mount(f'd{number}', KEPT_MIB + 40) for number in range(3)]
     daemon = site.start(paths, '--copies', '2')
     client = Client(site, daemon.api)
-    expect(upload(site, daemon, 'length', 'set', 18 * MIB), 'an empty cluster refuses 18 MiB')
+    expect(not refusal_of(site, daemon, 'length', 'set', 18 * MIB), 'an empty cluster refuses 18 MiB')
     listed = daemon.listed_disks()
     full = max(daemon.disks, key=lambda disk: listed[disk.id]['used_bytes'])
     use_bytes(full.path, 8 * MIB)
