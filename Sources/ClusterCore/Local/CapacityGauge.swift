@@ -143,7 +143,7 @@ package struct CapacityGauge: Sendable {
     /// Whether a change is worth a command: more than 1 % or 64 MiB, or room that has vanished.
     static func isNoticeable(from known: Int, to measured: Int) -> Bool {
         let change = abs(measured - known)
-        return change > min(64 << 20, max(known / 100, 1 << 20))
+        return change > min(64 << 20, max(known / 100, 256 << 10))
     }
 }
 

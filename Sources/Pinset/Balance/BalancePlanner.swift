@@ -123,7 +123,8 @@ package struct BalancePlanner: Sendable {
         return false
     }
 
-    /// Chooses a large file whose move leaves the source no emptier than the target.
+    /// Chooses a large file whose move leaves the source no emptier than the target, unless the source
+    /// has more than its capacity.
     private mutating func addMove(from source: Int, to target: Int, in state: PinsetState) -> Bool {
         let from = holders[source].site
         let to = holders[target].site
@@ -156,7 +157,8 @@ package struct BalancePlanner: Sendable {
 
     private func evens(_ byteCount: Int, from source: Int, to target: Int) -> Bool {
         let filled = holders[target].fill(adding: byteCount)
-        return filled <= 1 && holders[source].fill(adding: -byteCount) >= filled
+        let isOverfull = holders[source].fill() > 1
+        return filled <= 1 && (isOverfull || holders[source].fill(adding: -byteCount) >= filled)
     }
 
     private mutating func wouldReplace(

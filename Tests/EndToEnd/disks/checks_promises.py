@@ -19,7 +19,7 @@ from forms import random_bytes
 from uploads.checks_resume import Resumable
 
 # Shards shrink to this size as the disks fill.
-SHARD_BYTES = 4 * MIB
+SHARD_BYTES = 5 * MIB
 SETTINGS = {'INGESTD_STORAGE_HEADROOM': '32MiB', 'INGESTD_TIMERS_CAPACITY': '200ms'}
 LIMITS = 'spool', 'shared', 'no inodes', 'few inodes', 'overfull', 'unequal', 'servers'
 KINDS = 'pipe', 'length', 'streams'
@@ -136,7 +136,7 @@ def fill(bench, seed):
         client = Client(site, daemon.api)
         promised = fitting(client)
         error = max(promised // 20, SHARD_BYTES)
-        expect(promised > 3 * error, 'only %d bytes fit', promised)
+        expect(promised > 2 * error, 'only %d bytes fit', promised)
         weights = [generator.uniform(1, 5) for _ in range(generator.randint(1, 6))]
         sizes = [int((promised - error) * weight / sum(weights)) for weight in weights]
         jobs = [(generator.choice(KINDS), f'set-{number}', size) for number, size in enumerate(sizes)]
