@@ -34,6 +34,7 @@ extension CapacityDocument {
             var document = self
             document.limitedBy = []
             document.bytesAfterRebalance = nil
+            document.moves = nil
             return document
         }
         var kept: [Tier] = []

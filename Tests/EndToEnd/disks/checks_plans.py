@@ -52,7 +52,7 @@ def the_transcripts_of_growing_a_cluster_are_real(bench):
         expect_newest_version(daemon)
         client = Client(bench, daemon.api)
         expect_transcript(client, 'docs/guides/placement.md', 'capacity')
-        client.add('--name', 'photos', '--shard-size', '1.5MiB', source(bench, 'photos', 30 * MIB))
+        client.add('--name', 'photos', '--shard-size', '1.5MiB', source(bench, 'photos', 33 * MIB))
         expect_transcript(client, 'docs/guides/placement.md', 'capacity --add four=3x64MiB', PLACED)
         promised = planned(client, '--add', 'four=3x64MiB')
         four = cluster.make_peer('four', '--capacity', '64MiB', host='four', disks=3, environment=SMALL_SHARDS)
