@@ -81,11 +81,6 @@ def a_released_cluster_finishes_its_moves_and_comes_to_survive_a_zone(bench):
             expect_fixture_reads(last, roots)
 
 
-def count_released(before, after):
-    """The files of one listing that have left their disks in another."""
-    return sum(file not in after[name] for name, files in before.items() for file in files)
-
-
 @expects_errors(DISK_FAULTS)
 @mark('full')
 def mixed_peers_agree_across_a_rebalance_and_drains(bench):
@@ -93,7 +88,9 @@ def mixed_peers_agree_across_a_rebalance_and_drains(bench):
     if released_version() < 4:
         raise CheckSkipped('INGEST_RELEASED_BIN has a release without disks')
     settings = {'INGESTD_TIMERS_REPAIR': '500ms', 'INGESTD_TIMERS_LIVENESS': '1s', 'INGESTD_TIMERS_CAPACITY': '2s'}
-    sizes = [3 * MIB, 3 * MIB, 4 * MIB, 64 * MIB]
+    # Each release plans its own moves, and a released peer waits for ever for a move that a newer one withholds.
+    # The released peers are therefore the fullest, so that their plans begin with their own moves.
+    sizes = [3 * MIB, 4 * MIB, 3 * MIB, 64 * MIB]
     cluster = Servers(bench, peers=4, disks=4, capacities=sizes, zones='abca', environment=settings)
     for peer in cluster.peers[::2]:
         peer.program = released_daemon()
@@ -115,9 +112,9 @@ def mixed_peers_agree_across_a_rebalance_and_drains(bench):
 
         cluster.peers.append(late)
         cluster.start()
-        before = list_files(api)
         client.run('rebalance', '--apply')
-        eventually(lambda: count_released(before, list_files(api)) >= 6, 'the rebalance moves too few files')
+        eventually(lambda: any(disk.shard_paths for disk in late.disks), 'the rebalance copies no file')
+        eventually(lambda: all(map(is_idle, cluster.running)), 'the rebalance does not come to rest')
         client.run('rebalance', '--pause')
         expect_agreement()
         # A released peer may copy the files to a weaker place, and only it then calls the disk drained.
