@@ -59,6 +59,9 @@ struct RepairScheduler: Sendable {
     /// Batches that no holder has taken yet. An empty one stays until the next scan.
     private var planned: [RepairStage: [PeerID: [RepairJob]]] = [:]
     private var moves = MoveSearch()
+    private(set) var plans = RepairPlans()
+    /// The stages whose last search stopped at its limit of work.
+    private var interrupted: Set<RepairStage> = []
     /// The number of times that a stage has been planned.
     private(set) var searchCount = 0
 
@@ -83,10 +86,12 @@ struct RepairScheduler: Sendable {
 
     mutating func expedite() { isExpedited = true }
 
-    /// Lets a search for moves continue that has stopped at its limit of work.
+    /// Lets the searches continue that have stopped at their limit of work.
     mutating func resumeSearch() {
-        guard exchange(&moves.isInterrupted, with: false) else { return }
-        planned[.move] = planned[.move]?.filter { !$0.value.isEmpty }
+        guard !interrupted.isEmpty else { return }
+        for stage in exchange(&interrupted, with: []) {
+            planned[stage] = planned[stage]?.filter { !$0.value.isEmpty }
+        }
         for holder in holders { passes[holder]?.hasMore = true }
     }
 
@@ -177,7 +182,7 @@ struct RepairScheduler: Sendable {
         isExpedited = false
         guard movesData else { return }
         let holders = Set(passes.keys)
-        let lines = state.repairLines(joinedBy: holders, lost: view.lost)
+        let lines = state.repairLines(joinedBy: holders, lost: view.lost, plans: &plans)
         overdue = turns.overdue(
             lines, for: holders, started: lines.isEmpty ? [] : state.filesBeingRepaired, at: now,
             turn: timers.repairTakeover)
@@ -221,7 +226,8 @@ struct RepairScheduler: Sendable {
         let search = RepairSearch(
             by: Set(passes.keys), lost: view.lost, overdue: overdue,
             skipping: passes.mapValues { $0.skipped(in: stage).union(hopeless) }, limit: batchCount)
-        let jobs = stage.jobs(search, view, moves: &moves, in: state)
+        let jobs = stage.jobs(search, view, moves: &moves, plans: &plans, in: state)
+        if stage.isInterrupted(moves: moves, plans: plans) { interrupted.insert(stage) }
         planned[stage] = search.holders.reduce(into: [:]) { $0[$1] = jobs[$1] ?? [] }
         return jobs[view.local] ?? []
     }

@@ -12,13 +12,23 @@ enum RepairStage: CaseIterable, Sendable {
     /// Whether a holder skips the stage while it has files to restore.
     var yieldsToRestoring: Bool { self == .convert || self == .move }
 
+    /// Whether the stage's last search stopped at its limit of work.
+    func isInterrupted(moves: MoveSearch, plans: RepairPlans) -> Bool {
+        switch self {
+        case .restore, .convert: plans.isInterrupted
+        case .move: moves.isInterrupted
+        default: false
+        }
+    }
+
     /// The jobs of each holder of a search.
     func jobs(
-        _ search: RepairSearch, _ view: PeerView, moves: inout MoveSearch, in state: PinsetState
+        _ search: RepairSearch, _ view: PeerView, moves: inout MoveSearch,
+        plans: inout RepairPlans, in state: PinsetState
     ) -> [PeerID: [RepairJob]] {
         switch self {
         case .abort: [view.member: view.abandonedUploads(in: state).map { .abort($0.id) }]
-        case .restore: Self.restorations(search, in: state)
+        case .restore: Self.restorations(search, plans: &plans, in: state)
         case .adopt:
             search.holders.reduce(into: [:]) { jobs, holder in
                 let kept = Set((view.keptByHolder[holder] ?? []).map(\.shard))
@@ -31,15 +41,16 @@ enum RepairStage: CaseIterable, Sendable {
             state.shardsToMend(search).mapValues { $0.map { .salvage($0.description.cid) } }
         case .dropDamaged: state.damagedCopies(search).mapValues { $0.map { .dropDamaged($0) } }
         case .dropSurplus: state.surplusCopies(search).mapValues { $0.map { .dropSurplus($0) } }
-        case .convert: state.conversions(search).mapValues { $0.flatMap(Self.jobs(for:)) }
+        case .convert:
+            state.conversions(search, plans: &plans).mapValues { $0.flatMap(Self.jobs(for:)) }
         case .move: moves.jobs(search, avoiding: view.avoided, in: state)
         }
     }
 
     /// Missing replicas and fragments, beginning with the shards that tolerate the fewest failures.
-    private static func restorations(_ search: RepairSearch, in state: PinsetState)
-        -> [PeerID: [RepairJob]]
-    {
+    private static func restorations(
+        _ search: RepairSearch, plans: inout RepairPlans, in state: PinsetState
+    ) -> [PeerID: [RepairJob]] {
         var found: [PeerID: [(job: RepairJob, strength: Int)]] = [:]
         func add(_ job: RepairJob, on holder: PeerID, protecting cid: CID) {
             guard let shard = state.shard(cid) else { return }
@@ -52,7 +63,7 @@ enum RepairStage: CaseIterable, Sendable {
                 add(.replicate(cid), on: holder, protecting: file.fragmentOf?.shard ?? cid)
             }
         }
-        for (holder, repairs) in state.fragmentsToRebuild(search) {
+        for (holder, repairs) in state.fragmentsToRebuild(search, plans: &plans) {
             for repair in repairs {
                 add(.rebuild(repair.fragment.cid), on: holder, protecting: repair.shard.cid)
             }

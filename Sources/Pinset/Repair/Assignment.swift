@@ -21,6 +21,8 @@ struct Assignment<Work> {
     let line: RepairLine
 }
 
+extension Assignment: Sendable where Work: Sendable {}
+
 extension PinsetState {
     /// How many of a backlog's most urgent shards the holders divide among themselves at a time.
     static let repairWindow = 512

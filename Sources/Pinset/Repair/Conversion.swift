@@ -28,31 +28,51 @@ extension ShardRecord {
 
 extension PinsetState {
     /// The conversion steps that each holder is to take.
-    package func conversions(_ search: RepairSearch) -> [PeerID: [Conversion]] {
-        search.distribute(pendingConversions(lost: search.lost, ignoring: search.ignores))
+    package func conversions(_ search: RepairSearch, plans: inout RepairPlans)
+        -> [PeerID: [Conversion]]
+    {
+        search.distribute(
+            pendingConversions(lost: search.lost, ignoring: search.ignores, plans: &plans))
     }
 
     /// Retirements come first, so that few shards occupy space in two forms.
     func pendingConversions(
-        lost: Set<PeerID>, ignoring ignores: @escaping (RepairLine) -> Bool = { _ in false }
+        lost: Set<PeerID>, ignoring ignores: (RepairLine) -> Bool = { _ in false },
+        plans: inout RepairPlans
     ) -> [Assignment<Conversion>] {
-        let groups = groupsNeedingRepair(lost: lost).filter { sample(of: $0).isConverting }
-        if groups.isEmpty { return [] }
-        let repairers = activeRepairers
-        let isWanted = { (task: Assignment<Conversion>) in !ignores(task.line) }
-        func find(_ plan: (ShardRecord) -> Plan?) -> [Assignment<Conversion>] {
-            findWork(in: groups, lost: lost, limit: Self.repairWindow, isWanted: isWanted) {
-                files in
-                let (shard, cid) = (files[0], files[0].description.cid)
-                guard isNeeded(cid), let next = plan(shard), !next.peers.isEmpty else { return [] }
-                let line = RepairLine(file: cid, holders: next.peers)
-                return [Assignment(work: Conversion(shard: shard, step: next.step), line: line)]
+        let groups = groupsNeedingRepair(lost: lost).filter(\.placement.isConverting)
+        guard !groups.isEmpty else {
+            plans.conversions.clear()
+            return []
+        }
+        func find(_ work: ([ShardRecord]) -> [Assignment<Conversion>]?) -> [Assignment<Conversion>]
+        {
+            findWork(
+                in: groups, lost: lost, limit: Self.repairWindow, isWanted: { !ignores($0.line) },
+                work)
+        }
+        let retirements = find { files in
+            assignments(for: files[0]) { shard in
+                retirement(of: shard).flatMap { awaitsSpread(shard) ? nil : $0 }
             }
         }
-        let retirements = find { shard in
-            retirement(of: shard).flatMap { awaitsSpread(shard) ? nil : $0 }
+        let repairers = activeRepairers
+        plans.conversions.beginSearch(lost: lost, repairers: repairers, in: self)
+        let newForms = find { files in
+            plans.conversions.work(for: files) {
+                assignments(for: files[0]) { newForm(of: $0, lost: lost, repairers: repairers) }
+            }
         }
-        return retirements + find { newForm(of: $0, lost: lost, repairers: repairers) }
+        return retirements + newForms
+    }
+
+    private func assignments(for shard: ShardRecord, _ plan: (ShardRecord) -> Plan?)
+        -> [Assignment<Conversion>]
+    {
+        let cid = shard.description.cid
+        guard isNeeded(cid), let next = plan(shard), !next.peers.isEmpty else { return [] }
+        let line = RepairLine(file: cid, holders: next.peers)
+        return [Assignment(work: Conversion(shard: shard, step: next.step), line: line)]
     }
 
     mutating func retireForms(_ cid: CID, keeping scheme: ErasureScheme?) throws(Refusal) -> Outcome

@@ -24,7 +24,10 @@ extension PinsetState {
         func canCopy(_ file: ShardRecord) -> Bool {
             isNeeded(file.description.cid) && hasTarget(for: file, lost: search.lost)
         }
-        let own = irregularFiles(search, actor: responsible, where: canCopy)
+        func involvesSearch(_ placement: Placement) -> Bool {
+            !search.holders.isDisjoint(with: placement.holders)
+        }
+        let own = irregularFiles(search, at: involvesSearch, actor: responsible, where: canCopy)
         return search.collect { holder in
             let late = search.takenOver(by: holder).compactMap { shards[$0] }.filter { file in
                 file.hasGoodCopy(on: holder) && copier(of: file) != holder
@@ -43,7 +46,9 @@ extension PinsetState {
 
     /// The most urgent repairs and conversions that one of `holders` could take over from another
     /// holder.
-    package func repairLines(joinedBy holders: Set<PeerID>, lost: Set<PeerID>) -> [RepairLine] {
+    package func repairLines(
+        joinedBy holders: Set<PeerID>, lost: Set<PeerID>, plans: inout RepairPlans
+    ) -> [RepairLine] {
         let counted = peersThatCount(without: lost)
         func isJoined(_ line: RepairLine) -> Bool {
             line.holders.dropFirst().contains { holders.contains($0) }
@@ -62,21 +67,20 @@ extension PinsetState {
             else { return nil }
             return line
         }
-        let groups = groupsNeedingRepair(lost: lost).filter { group in
-            files(of: sample(of: group)).contains { $0.copies.count > 1 }
-        }
+        let groups = groupsNeedingRepair(lost: lost).filter(\.placement.hasSeveralCopies)
         let copies = findWork(in: groups, lost: lost, limit: Self.repairWindow) {
             $0.compactMap(line)
         }
-        let others =
-            fragmentRepairs(lost: lost).map(\.line) + pendingConversions(lost: lost).map(\.line)
-        return copies + others.filter(isJoined)
+        let rebuilds = fragmentRepairs(lost: lost, plans: &plans).map(\.line)
+        let conversions = pendingConversions(lost: lost, plans: &plans).map(\.line)
+        return copies + (rebuilds + conversions).filter(isJoined)
     }
 
     /// The shards without an intact replica that each holder is to assemble, by CID. Of the holders
     /// that are up, the one with the lowest ID is responsible.
     package func shardsToMend(_ search: RepairSearch) -> [PeerID: [ShardRecord]] {
-        let own = irregularFiles(search) { file in
+        func hasReplica(_ placement: Placement) -> Bool { !placement.replicas.isEmpty }
+        let own = irregularFiles(search, at: hasReplica) { file in
             guard needsMending(file, lost: search.lost) else { return nil }
             return file.copies.first { peers[$0.peer]?.isUp == true }?.peer
         }
@@ -110,7 +114,8 @@ extension PinsetState {
             }
         }
         let found = irregularFiles(
-            search, actor: { $0.copies.allSatisfy(\.isGood) ? nil : copier(of: $0) },
+            search, at: { !$0.files.allSatisfy(\.isGood) },
+            actor: { $0.copies.allSatisfy(\.isGood) ? nil : copier(of: $0) },
             where: { !useless($0).isEmpty })
         return found.mapValues { Array($0.flatMap(useless).prefix(search.limit)) }
     }
@@ -318,6 +323,7 @@ extension PinsetState {
     ) -> Bool {
         let good = shard.copies.count { $0.isGood && counted.contains($0.peer) }
         if let scheme = shard.redundancy.scheme {
+            if shard.copies.isEmpty { return false }
             let allowed = peersAllowed(for: shard)
             // Replicas only bridge the time until the shard is encoded.
             let uncounted = Set(sortedPeers).subtracting(counted)
@@ -326,9 +332,7 @@ extension PinsetState {
             let canEncode =
                 domainCount(of: allowed.map(counted.intersection) ?? counted)
                 >= scheme.fragmentCount
-            if shard.copies.isEmpty || isDurable || canEncode && good == shard.copies.count {
-                return false
-            }
+            if isDurable || canEncode && good == shard.copies.count { return false }
         }
         // Most have all of them, which is seen at once.
         return good < shard.redundancy.targetStrength

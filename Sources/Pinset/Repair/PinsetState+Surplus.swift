@@ -14,8 +14,9 @@ extension PinsetState {
                 PeerCopy(shard: file.description.cid, peer: $0.peer, generation: $0.generation)
             }
         }
-        return irregularFiles(search, actor: verifier) { isLasting($0.description.cid) }
-            .mapValues { $0.compactMap(spare) }
+        return irregularFiles(search, at: \.hasSeveralCopies, actor: verifier) {
+            isLasting($0.description.cid)
+        }.mapValues { $0.compactMap(spare) }
     }
 
     package func hasSurplus(_ file: ShardRecord) -> Bool { !surplusHolders(of: file).isEmpty }

@@ -14,23 +14,14 @@ package struct RelocationScan: Sendable {
         let actor: PeerID?
     }
 
-    /// Everything apart from space that makes a move possible.
-    private struct Members: Equatable {
-        let sites: [Site]
-        let failureDomain: FailureDomain
-        let clusterVersion: Int
-        let down: Set<PeerID>
-        let lost: Set<PeerID>
-    }
-
-    /// The placements that one call examines.
+    /// The placements that one call examines, among up to 240 holders.
     private let examinationLimit: Int
     /// The placements that all calls have examined.
     package private(set) var examinedCount = 0
     /// Whether the last call stopped at the limit.
     package private(set) var isInterrupted = false
     private var verdicts: [PlacementIndex.GroupID: Verdict] = [:]
-    private var members: Members?
+    private var members: RepairMembers?
     /// The least space that each holder has had since the oldest verdict.
     private var space: [Int] = []
 
@@ -44,10 +35,12 @@ package struct RelocationScan: Sendable {
         forgetOutdatedVerdicts(on: groups, lost: search.lost, in: state)
         let start = examinedCount
         var found: [PeerID: Relocation] = [:]
+        // An examination takes time for each holder.
+        let limit = max(1, examinationLimit / ((state.spread.sites.count - 1) / 240 + 1))
         isInterrupted = false
         for group in candidates(among: groups, for: search, in: state) {
             if let actor = verdicts[group.id]?.actor, found[actor] != nil { continue }
-            guard examinedCount - start < examinationLimit else {
+            guard examinedCount - start < limit else {
                 isInterrupted = true
                 break
             }
@@ -64,9 +57,7 @@ package struct RelocationScan: Sendable {
     private mutating func forgetOutdatedVerdicts(
         on groups: [PlacementGroup], lost: Set<PeerID>, in state: PinsetState
     ) {
-        let current = Members(
-            sites: state.spread.sites, failureDomain: state.failureDomain,
-            clusterVersion: state.clusterVersion, down: state.downPeers, lost: lost)
+        let current = RepairMembers(of: state, lost: lost)
         let free = Self.space(for: groups, in: state)
         if current != members || free.count != space.count || zip(free, space).contains(where: >) {
             verdicts = [:]

@@ -61,60 +61,75 @@ package struct RepairSearch: Sendable {
 }
 
 extension PinsetState {
-    /// Collects work from groups of shards, by ascending strength and then roughly by CID. It examines
-    /// only as many groups as it needs.
+    /// Collects work from groups of shards, by ascending strength and then by CID. It examines only
+    /// as many shards as it needs.
     ///
     /// - Parameters:
     ///   - isWanted: Filters the work of single shards.
-    ///   - work: Takes the `files(of:)` a shard. A group is skipped if there is no work for its
-    ///     `extremes`.
+    ///   - work: Takes the `files(of:)` a shard, and returns `nil` to end the search. A group is
+    ///     skipped if there is no work for its `extremes`.
     func findWork<Work>(
         in groups: [PlacementGroup], lost: Set<PeerID>, limit: Int,
-        isWanted: (Work) -> Bool = { _ in true }, _ work: ([ShardRecord]) -> [Work]
+        isWanted: (Work) -> Bool = { _ in true }, _ work: ([ShardRecord]) -> [Work]?
     ) -> [Work] {
-        var byStrength: [Int: [(first: CID, index: Int)]] = [:]
-        for (index, group) in groups.enumerated() {
-            let shard = sample(of: group)
-            byStrength[strength(of: shard, offline: lost), default: []].append(
-                (shard.description.cid, index))
+        let byStrength = Dictionary(grouping: groups) {
+            strength(of: sample(of: $0), offline: lost)
         }
         var found: [Work] = []
-        for (_, entries) in byStrength.sorted(by: { $0.key < $1.key }) where found.count < limit {
-            var rest = entries.sorted { $0.first < $1.first }[...]
-            while found.count < limit, !rest.isEmpty {
-                var batch: [PlacementGroup] = []
-                while batch.count < limit - found.count, let entry = rest.popFirst() {
-                    let group = groups[entry.index]
-                    let mayHaveWork =
-                        group.members.count == 1
-                        || extremes(of: group).contains { !work($0).isEmpty }
-                    if mayHaveWork { batch.append(group) }
-                }
-                var byShard: [CID: [Work]] = [:]
-                let cids = lowestMembers(of: batch, limit: limit - found.count) { cid in
-                    guard let shard = shards[cid] else { return false }
-                    let items = work(files(of: shard)).filter(isWanted)
-                    if !items.isEmpty { byShard[cid] = items }
-                    return !items.isEmpty
-                }
-                for cid in cids { found += byShard[cid] ?? [] }
+        for (_, equal) in byStrength.sorted(by: { $0.key < $1.key }) where found.count < limit {
+            let isComplete = visitShards(of: equal, pageSize: limit, work) { items in
+                found += items.filter(isWanted)
+                return found.count < limit
             }
+            guard isComplete else { break }
         }
         return Array(found.prefix(limit))
+    }
+
+    /// Passes the work of each shard to `consume`, by CID, until that returns `false`.
+    ///
+    /// - Returns: Whether it has reached the end.
+    private func visitShards<Work>(
+        of groups: [PlacementGroup], pageSize: Int, _ work: ([ShardRecord]) -> [Work]?,
+        consume: ([Work]) -> Bool
+    ) -> Bool {
+        var open = Dictionary(uniqueKeysWithValues: groups.map { ($0.id, $0) })
+        var withWork: Set<PlacementIndex.GroupID> = []
+        var page = lowestMembers(of: groups, limit: pageSize)
+        while let last = page.last {
+            for cid in page {
+                guard let id = shards.number(ofShard: cid).flatMap(shards.group(of:)),
+                    let group = open[id], let shard = shards[cid]
+                else { continue }
+                guard let items = work(files(of: shard)), consume(items) else { return false }
+                if !items.isEmpty { withWork.insert(id) }
+                guard !withWork.contains(id) else { continue }
+                let others = group.sizes.count == 1 ? [] : extremes(of: group).map(work)
+                guard others.allSatisfy({ $0 != nil }) else { return false }
+                if others.contains(where: { $0?.isEmpty == false }) {
+                    withWork.insert(id)
+                } else {
+                    open[id] = nil
+                }
+            }
+            page = lowestMembers(of: Array(open.values), after: last, limit: pageSize)
+        }
+        return true
     }
 
     /// For each holder of a search, its replicas and fragments that need attention.
     ///
     /// - Parameters:
+    ///   - mayApply: Rules out groups without loading their files.
     ///   - actor: The holder that is responsible for a file. It runs for every group, so it must be
     ///     cheap, and it must not depend on the file's size.
     ///   - isIncluded: Runs only until the actor has enough files.
     func irregularFiles(
-        _ search: RepairSearch, actor: (ShardRecord) -> PeerID?,
+        _ search: RepairSearch, at mayApply: (Placement) -> Bool, actor: (ShardRecord) -> PeerID?,
         where isIncluded: (ShardRecord) -> Bool = { _ in true }
     ) -> [PeerID: [ShardRecord]] {
         var groups: [PeerID: [PlacementGroup]] = [:]
-        for group in groupsNeedingRepair(lost: search.lost) {
+        for group in groupsNeedingRepair(lost: search.lost) where mayApply(group.placement) {
             let actors = files(of: sample(of: group)).compactMap(actor)
             for holder in search.holders.intersection(actors) {
                 groups[holder, default: []].append(group)

@@ -71,6 +71,17 @@ struct Placement: Hashable, Sendable {
     var files: [File] { replicas + codings.flatMap { $0.fragments.joined() } }
     var holders: [PeerID] { files.map(\.peer) }
 
+    /// Whether several holders have a replica, or the same fragment.
+    var hasSeveralCopies: Bool {
+        replicas.count > 1 || codings.contains { $0.fragments.contains { $0.count > 1 } }
+    }
+
+    /// See `ShardRecord.isConverting`.
+    var isConverting: Bool {
+        guard let scheme = redundancy.scheme else { return !codings.isEmpty }
+        return !replicas.isEmpty || codings.map(\.scheme) != [scheme]
+    }
+
     /// Whether it has exactly the files that its redundancy wants, and all are intact.
     var isComplete: Bool {
         let files = self.files

@@ -19,9 +19,15 @@ extension PinsetState {
 
     /// The number of holders ahead of `peer` for each file.
     func shardsLeftToOthers(by peer: PeerID, lost: Set<PeerID>) -> [CID: Int] {
-        repairLines(joinedBy: [peer], lost: lost).reduce(into: [:]) {
+        var plans = RepairPlans(workLimit: .max)
+        return repairLines(joinedBy: [peer], lost: lost, plans: &plans).reduce(into: [:]) {
             $0[$1.file] = $1.holders.firstIndex(of: peer)
         }
+    }
+
+    func fragmentsToRebuild(_ search: RepairSearch) -> [PeerID: [FragmentRepair]] {
+        var plans = RepairPlans(workLimit: .max)
+        return fragmentsToRebuild(search, plans: &plans)
     }
 
     func fragmentsToRebuild(by peer: PeerID, lost: Set<PeerID>, limit: Int) -> [FragmentRepair] {
@@ -29,7 +35,9 @@ extension PinsetState {
     }
 
     func conversions(by peer: PeerID, lost: Set<PeerID>, limit: Int) -> [Conversion] {
-        conversions(RepairSearch(by: [peer], lost: lost, limit: limit))[peer] ?? []
+        var plans = RepairPlans(workLimit: .max)
+        let search = RepairSearch(by: [peer], lost: lost, limit: limit)
+        return conversions(search, plans: &plans)[peer] ?? []
     }
 
     func damagedCopies(toDropBy peer: PeerID, lost: Set<PeerID>, limit: Int) -> [PeerCopy] {

@@ -50,14 +50,22 @@ enum Scans {
         var stalls = Samples()
         _ = stalls.time { cluster.state.drainStalls(of: drained) }
         rows.append(("Stalls of that drain, for `health`", stalls.largest))
+        Cluster.expect(cluster.apply(.disk(.setDraining(drained, false))))
+        let server = cluster.state.peer(drained)?.owner ?? drained
+        let failure = DiskFailure(.errors)
+        Cluster.expect(cluster.apply(.disk(.setFault(drained, by: server, failure))))
+        rows.append(("Repair scan after the loss of a disk", longestTick(in: cluster.state)))
+        Cluster.expect(cluster.apply(.setPeerStatus(server, .down(since: cluster.state.logTime))))
+        rows.append(("Repair scan after the loss of a server", longestTick(in: cluster.state)))
         return rows
     }
 
     /// Ticks the workflow of one server that has files. Its jobs never finish.
     private static func longestTick(in state: PinsetState) -> Double {
-        let server = state.holders.filter { $0.copyCount > 0 }[0].owner
+        let down = state.downPeers
+        let server = state.holders.filter { $0.copyCount > 0 && !down.contains($0.peer) }[0].owner
         var workflow = RepairWorkflow(
-            peer: server, gracePeriod: .seconds(600), timers: Timers(), movesData: true)
+            peer: server, gracePeriod: .seconds(10), timers: Timers(), movesData: true)
         for holder in state.withDisks([server]) { workflow.open(holder) }
         var times = Samples()
         for second in 0..<tickCount {
