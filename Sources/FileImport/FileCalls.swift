@@ -5,6 +5,8 @@ import Synchronization
 enum FileCalls {
     /// The calls of one kind that a walk overlaps.
     static let width = min(32, descriptorLimit)
+    /// The entries ahead of a walk that it looks up, in all directories together.
+    static let lookupWindow = 4 * width
     /// Most descriptors stay free for connections and scratch files.
     static let descriptorLimit = max(0, min(256, (OpenFileLimit.current - 32) / 4))
     /// Whether files must be closed before they are hashed. Otherwise the hashing threads read them.
@@ -42,6 +44,9 @@ final class PendingCall<Value: Sendable>: Sendable {
             result.wakeAll()
         }
     }
+
+    /// `nil` until the call has returned.
+    var currentResult: Result<Value, any Error>? { result.withLock { $0 } }
 
     func wait() throws -> Value { try result.wait { $0 }.get() }
 }

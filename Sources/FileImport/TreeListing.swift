@@ -42,13 +42,22 @@ final class TreeListing {
             return try start()
         }
         while let parent = directories.last {
-            guard let (name, call) = parent.next(lookup) else {
+            startLookups()
+            guard let item = parent.next() else {
                 directories.removeLast()
                 continue
             }
-            if let entry = try visit(name, in: parent, call) { return entry }
+            if let entry = try visit(item, in: parent) { return entry }
         }
         return nil
+    }
+
+    private func startLookups() {
+        guard let pool = lookup.pool else { return }
+        var room = FileCalls.lookupWindow
+        for open in directories.reversed() where room > 0 {
+            open.queue.startLookups(within: &room, with: lookup, on: pool)
+        }
     }
 
     func followsLinks(in parent: WalkedDirectory?) -> Bool {
@@ -117,13 +126,14 @@ final class TreeListing {
     }
 
     /// `nil` for an entry that is left out.
-    private func visit(
-        _ name: [UInt8], in parent: WalkedDirectory, _ call: PendingCall<EntryLookup.Finding>?
-    ) throws -> Entry? {
-        var (call, location) = (call, { parent.directory.location(of: name) })
+    private func visit(_ item: LookupQueue.Item, in parent: WalkedDirectory) throws -> Entry? {
+        let name = item.name
+        let location = { parent.directory.location(of: name) }
+        var firstAttempt: LookupQueue.Item? = item
         return try access(name, in: parent) {
+            let started = firstAttempt.take()
             let finding =
-                try call.take()?.wait()
+                try started?.call?.wait()
                 ?? lookup.find(name, in: parent.directory, at: parent.path, isEarly: false)
             switch finding {
             case .missing: throw IOError("examine", location(), .system(ENOENT))
@@ -131,16 +141,20 @@ final class TreeListing {
             case .hidden: omissions.noteHidden(name, at: location())
             case .clientDirectory: omissions.clientPaths.append(location())
             case .special: omissions.specialPaths.append(location())
-            case .file, .symlink, .directory: return try enter(name, in: parent, finding)
+            case .file, .symlink, .directory:
+                return try enter(name, in: parent, finding, queue: started?.children)
             }
             return nil
         }
     }
 
     /// `nil` unless the finding is a file, symlink or directory.
-    private func enter(_ name: [UInt8], in parent: WalkedDirectory?, _ finding: EntryLookup.Finding)
-        throws -> Entry?
-    {
+    ///
+    /// - Parameter queue: Set if lookups in the finding's directory have started.
+    private func enter(
+        _ name: [UInt8], in parent: WalkedDirectory?, _ finding: EntryLookup.Finding,
+        queue: LookupQueue? = nil
+    ) throws -> Entry? {
         let path = try ImportPath(components: parent.map { $0.path + [name] } ?? [tree.name])
         var shown: String { RawPath(bytes: path.joined).description }
         switch finding {
@@ -168,7 +182,9 @@ final class TreeListing {
                 try early
                 ?? lookup.list(name, in: parent?.directory ?? .current, follows: follows)
             if follows { try rejectCycle(listing.directory, status) }
-            let entered = WalkedDirectory(listing, status: status, path: path.components)
+            let entered = WalkedDirectory(
+                listing, status: status, queue: queue ?? LookupQueue(listing, path: path.components)
+            )
             if listing.directory.isOmittedSubvolume(listing.status) {
                 omissions.warnings.omittedSubvolumes.add(shown)
             } else if parent != nil, isNew(listing.status) {

@@ -5,40 +5,31 @@ final class WalkedDirectory {
     /// A directory that never stops changing must not keep the walk in it.
     private static let additionLimit = 8
 
-    let directory: Directory
+    let queue: LookupQueue
     let status: FileStatus
-    /// Its names in the upload, beginning with the argument's own.
-    let path: [[UInt8]]
     var isReportedAsChanged = false
     private let firstNames: [[UInt8]]
-    private var unstarted: ArraySlice<[UInt8]>
-    private var started: [(name: [UInt8], call: PendingCall<EntryLookup.Finding>)] = []
     private var isFinished = false
     private var additionCount = 0
     /// Set once it has been listed again: the newest listing, and the names of all listings.
     private var relisted: (newest: Set<[UInt8]>, all: Set<[UInt8]>)?
 
-    init(_ listing: EntryLookup.Listing, status: FileStatus, path: [[UInt8]]) {
-        directory = listing.directory
+    /// - Parameter queue: Was made from `listing`.
+    init(_ listing: EntryLookup.Listing, status: FileStatus, queue: LookupQueue) {
         firstNames = listing.names
-        unstarted = listing.names[...]
         self.status = status
-        self.path = path
+        self.queue = queue
     }
 
-    /// The next name, with its lookup if that has been started; `nil` at the end.
-    func next(_ lookup: EntryLookup) -> (name: [UInt8], call: PendingCall<EntryLookup.Finding>?)? {
-        while started.count < FileCalls.width, let pool = lookup.pool,
-            let name = unstarted.popFirst()
-        {
-            let call = PendingCall(on: pool) { [directory, path] in
-                try lookup.find(name, in: directory, at: path, isEarly: true)
-            }
-            started.append((name, call))
-        }
-        if !started.isEmpty { return started.removeFirst() }
-        isFinished = unstarted.isEmpty
-        return unstarted.popFirst().map { ($0, nil) }
+    var directory: Directory { queue.directory }
+    /// Its names in the upload, beginning with the argument's own.
+    var path: [[UInt8]] { queue.path }
+
+    /// `nil` at the end.
+    func next() -> LookupQueue.Item? {
+        let item = queue.removeFirst()
+        isFinished = item == nil
+        return item
     }
 
     /// Lists the directory again, because one of its names was not found. The walk visits the new
@@ -63,7 +54,7 @@ final class WalkedDirectory {
         guard !isFinished, additionCount <= Self.additionLimit else {
             return (newest.contains(name), added)
         }
-        unstarted = (unstarted + added).sorted { $0.lexicographicallyPrecedes($1) }[...]
+        queue.insert(added)
         return (newest.contains(name), [])
     }
 }

@@ -37,6 +37,23 @@ struct ChangingWalkTests {
             atPath: "\(place.path)/\(name)", withDestinationPath: target)
     }
 
+    @Test func lookupsStartInDirectoriesThatTheWalkHasNotEntered() throws {
+        for name in ["a/1", "a/2", "b/c/1", "d/1"] { try place.write(name, "x") }
+        let lookup = EntryLookup(try FileTree(place.path).makeInput())
+        let listing = try lookup.list(Array(place.path.utf8), in: .current, follows: true)
+        let (queue, pool) = (LookupQueue(listing, path: [[]]), try #require(FileCalls.pool))
+        func countStarted(window: Int) -> Int {
+            var room = window
+            queue.startLookups(within: &room, with: lookup, on: pool)
+            return window - room
+        }
+        #expect(countStarted(window: 1) == 1)
+        let deadline = ContinuousClock.now + .seconds(60)
+        while countStarted(window: 100) < 8, .now < deadline { sched_yield() }
+        #expect(countStarted(window: 100) == 8)
+        #expect(countStarted(window: 5) == 5)
+    }
+
     @Test func overlappedCallsKeepTheOrderOfEntriesAndErrors() throws {
         for number in 100..<250 { try place.write("d\(number % 7)/e\(number % 3)/\(number)", "x") }
         try link("d3/broken", to: "gone")
