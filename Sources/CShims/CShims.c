@@ -51,6 +51,12 @@ int cshims_fallocate(int descriptor, off_t offset, off_t count)
     return fallocate(descriptor, 0, offset, count) == 0 ? 0 : errno;
 }
 
+int cshims_punch_hole(int descriptor, off_t offset, off_t count)
+{
+    int mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+    return fallocate(descriptor, mode, offset, count) == 0 ? 0 : errno;
+}
+
 int cshims_fresh_status(int directory, const char *path, struct stat *status, int flags)
 {
     struct statx found;

@@ -50,8 +50,8 @@ package final class IndexBuilder: @unchecked Sendable {
             try shard.bytes.withUnsafeBytes { try file.append($0) }
         }
         let fanOut = try writeEntries(header, to: file)
-        try file.append(contentsOf: fanOut)
-        if let skeleton { try file.append(contentsOf: skeleton) }
+        try file.move(contentsOf: fanOut)
+        if let skeleton { try file.move(contentsOf: skeleton) }
         return try file.finish(root: root)
     }
 

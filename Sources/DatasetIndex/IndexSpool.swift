@@ -15,7 +15,8 @@ package final class IndexSpool: PositionedReader, @unchecked Sendable {
         _ = try file.append(bytes)
     }
 
-    func append(contentsOf other: any ScratchFile) throws {
+    /// Leaves `other` unreadable.
+    func move(contentsOf other: any ScratchFile) throws {
         let space = UnsafeMutableRawBufferPointer.allocate(byteCount: 256 << 10, alignment: 16)
         defer { space.deallocate() }
         let byteCount = Int(other.byteCount)
@@ -23,6 +24,7 @@ package final class IndexSpool: PositionedReader, @unchecked Sendable {
             let piece = UnsafeMutableRawBufferPointer(rebasing: space.prefix(byteCount - start))
             try other.read(at: UInt64(start), into: piece)
             try append(UnsafeRawBufferPointer(piece))
+            other.discard(before: UInt64(start + piece.count))
         }
     }
 

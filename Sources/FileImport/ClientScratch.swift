@@ -3,7 +3,7 @@ import Spill
 
 /// Scratch files that stay in memory while they are small, so that a small job needs no directory.
 package struct ClientScratch: ScratchSpace {
-    let directory: String
+    package let directory: String
 
     package func makeFile() throws -> any ScratchFile { ClientScratchFile(directory: directory) }
 }
@@ -29,6 +29,8 @@ private final class ClientScratchFile: ScratchFile {
     }
 
     func endAppending() throws { try namingDirectory(storage.endAppending) }
+
+    func discard(before offset: UInt64) { storage.discard(before: offset) }
 
     func read(at offset: UInt64, into bytes: UnsafeMutableRawBufferPointer) throws {
         try namingDirectory { try storage.read(at: offset, into: bytes) }

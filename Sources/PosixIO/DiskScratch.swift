@@ -1,3 +1,4 @@
+import CShims
 import Glibc
 import Spill
 
@@ -29,7 +30,10 @@ final class DiskScratchFile: ScratchFile {
     /// Bytes behind those written; allocated by the first append.
     private var buffer: UnsafeMutableRawBufferPointer?
     private var bufferedByteCount = 0
+    /// `nil` if the file system cannot free a part of a file.
+    private var discardedByteCount: Int? = 0
 
+    private static let discardStepByteCount = 256 << 10
     private static let bufferByteCount = DiskSeam.limit(64 << 10, "SCRATCH")
 
     init(_ file: FileDescriptor, countedIn descriptors: Quota) {
@@ -80,6 +84,14 @@ final class DiskScratchFile: ScratchFile {
         try flush()
         buffer?.deallocate()
         buffer = nil
+    }
+
+    func discard(before offset: UInt64) {
+        let step = Self.discardStepByteCount
+        let end = min(Int(offset), writtenByteCount) / step * step
+        guard let start = discardedByteCount, start < end else { return }
+        // After a failure, the space is freed when the file is closed.
+        discardedByteCount = cshims_punch_hole(file.number, start, end - start) == 0 ? end : nil
     }
 
     private func flush() throws {

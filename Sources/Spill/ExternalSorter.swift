@@ -1,8 +1,8 @@
 /// Sorts any number of byte records in bounded memory.
 ///
 /// Records compare as bytes. To keep the order in which equal keys were added, append a big-endian
-/// number to each. Batches that fill the memory are sorted and written to scratch files, then merged,
-/// in several passes if they are more than 64.
+/// number to each. Batches that fill the memory are sorted and written to scratch files. Every 64
+/// files of a tier are merged into one of the next, so few are open at a time.
 package final class ExternalSorter {
     /// Records added.
     package private(set) var count = 0
@@ -10,7 +10,8 @@ package final class ExternalSorter {
     private let scratch: any ScratchSpace
     private let memoryByteLimit: Int
     private var batch: RecordBatch
-    private var runs: [any ScratchFile] = []
+    /// The shortest runs first.
+    private var tiers: [[any ScratchFile]] = []
     private var longestRecord = 0
 
     private static let maximumFanIn = 64
@@ -54,44 +55,55 @@ package final class ExternalSorter {
     package func takeSorted() throws -> SortedRecords {
         defer {
             batch = RecordBatch(byteLimit: memoryByteLimit)
-            runs = []
+            tiers = []
             count = 0
             longestRecord = 0
         }
-        guard !runs.isEmpty else {
+        guard !tiers.isEmpty else {
             batch.sort()
             return SortedRecords(batch)
         }
         if batch.count > 0 { try spill() }
         batch.releaseMemory()
-        let readerByteCount = max(memoryByteLimit / ExternalSorter.maximumFanIn, longestRecord + 4)
-        let fanIn = max(2, min(ExternalSorter.maximumFanIn, memoryByteLimit / readerByteCount))
+        var runs = Array(exchange(&tiers, with: []).joined())
         while runs.count > fanIn {
-            runs = try mergePass(fanIn: fanIn, readerByteCount: readerByteCount)
+            let count = min(fanIn, runs.count - fanIn + 1)
+            let merged = try merge(Array(runs.prefix(count)))
+            runs = runs.dropFirst(count) + [merged]
         }
         return SortedRecords(try RecordMerge(runs, bufferByteCount: readerByteCount))
+    }
+
+    private var readerByteCount: Int {
+        max(memoryByteLimit / ExternalSorter.maximumFanIn, longestRecord + 4)
+    }
+
+    private var fanIn: Int {
+        max(2, min(ExternalSorter.maximumFanIn, memoryByteLimit / readerByteCount))
     }
 
     private func spill() throws {
         batch.sort()
         var writer = RecordWriter(try scratch.makeFile())
         for index in 0..<batch.count { try writer.append(batch.record(index)) }
-        runs.append(try writer.finish())
+        var run = try writer.finish()
         batch.removeAll()
+        for tier in 0... {
+            if tier == tiers.count { tiers.append([]) }
+            tiers[tier].append(run)
+            guard tiers[tier].count >= fanIn else { return }
+            // The buffers of the merge take the batch's share of the memory.
+            batch = RecordBatch(byteLimit: memoryByteLimit)
+            run = try merge(Array(tiers[tier].prefix(fanIn)))
+            tiers[tier].removeFirst(fanIn)
+        }
     }
 
-    /// Merges the runs in groups of `fanIn`.
-    private func mergePass(fanIn: Int, readerByteCount: Int) throws -> [any ScratchFile] {
-        var merged: [any ScratchFile] = []
-        while !runs.isEmpty {
-            let group = Array(runs.prefix(fanIn))
-            runs.removeFirst(group.count)
-            var writer = RecordWriter(try scratch.makeFile())
-            var merge = try RecordMerge(group, bufferByteCount: readerByteCount)
-            while let record = try merge.next() { try writer.append(record) }
-            merged.append(try writer.finish())
-        }
-        return merged
+    private func merge(_ runs: [any ScratchFile]) throws -> any ScratchFile {
+        var writer = RecordWriter(try scratch.makeFile())
+        var merge = try RecordMerge(runs, bufferByteCount: readerByteCount)
+        while let record = try merge.next() { try writer.append(record) }
+        return try writer.finish()
     }
 }
 

@@ -33,7 +33,7 @@ struct RecordWriter {
     }
 }
 
-/// Reads back what a `RecordWriter` wrote.
+/// Reads back what a `RecordWriter` wrote, once.
 final class RecordReader {
     private let file: any ScratchFile
     private let buffer: UnsafeMutableRawBufferPointer
@@ -82,6 +82,7 @@ final class RecordReader {
             at: fileOffset,
             into: UnsafeMutableRawBufferPointer(rebasing: buffer[kept..<(kept + readCount)]))
         fileOffset += UInt64(readCount)
+        file.discard(before: fileOffset)
         unread = 0..<(kept + readCount)
     }
 }

@@ -16,12 +16,17 @@ package protocol ScratchFile: AnyObject, PositionedReader {
     /// Promises that nothing more is appended, so that write buffers can be given back.
     func endAppending() throws
 
+    /// Promises that the bytes before `offset` are not read again, so that their space can be freed.
+    func discard(before offset: UInt64)
+
     /// Bytes appended so far.
     var byteCount: UInt64 { get }
 }
 
 extension ScratchFile {
     package func endAppending() throws {}
+
+    package func discard(before offset: UInt64) {}
 }
 
 /// A place for files too large for memory and not worth keeping.

@@ -30,6 +30,19 @@ package final class SortedRunCursor {
 
     deinit { buffer.deallocate() }
 
+    /// Skips the entries before a key, and passes those with it to `body`. Keys must ascend.
+    package func forEachEntry(
+        withKey key: UnsafeRawBufferPointer, _ body: (UnsafeRawPointer) throws -> Void
+    ) throws {
+        guard let start = key.baseAddress else { return }
+        while !isAtEnd {
+            let order = compareKeys(entry, start, byteCount: key.count)
+            if order > 0 { return }
+            if order == 0 { try body(entry) }
+            try advance()
+        }
+    }
+
     fileprivate func advance() throws {
         entry += entryByteCount
         if entry == bufferEnd { return try load() }

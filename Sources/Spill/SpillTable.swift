@@ -40,6 +40,10 @@ package final class SpillTable {
         }
     }
 
+    /// The filter budget of a table that is asked for every block of an upload. Its filters take 10
+    /// bits for each key, and without them each new block would cost a read of every run.
+    package static let perBlockFilterByteLimit = 1 << 30
+
     private static let mergeFactor = 8
     private static let layout = EntryLayout(entryByteCount: 40, keyByteCount: 32)
 

@@ -33,6 +33,7 @@ struct DiskSeamTests {
             "PosixIO/FileDescriptor.swift: open(directory, cshims_o_tmpfile() | O_RDWR | O_CLOEXEC, 0o600)",
             "PosixIO/FileDescriptor.swift: let created = mkstemp(&template)",
             "PosixIO/FileDescriptor.swift: unlink(template)",
+            "CShims/CShims.c: return fallocate(descriptor, mode, offset, count) == 0 ? 0 : errno;",
         ],
         "a call that Swift does not see, for those above": [
             "CShims/CShims.c: int cshims_o_tmpfile(void) { return O_TMPFILE; }",

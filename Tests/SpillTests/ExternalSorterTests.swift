@@ -61,8 +61,22 @@ import Testing
             try add([[UInt8](repeating: number, count: 900)], to: sorter)
         }
         #expect(try sorted(sorter).map { $0[0] } == Array(0..<68))
-        // Four records fill the memory, and four readers do: 17 runs, then 5, then 2.
-        #expect(scratch.fileCount.withLock { $0 } == 17 + 5 + 2)
+        // Four records fill the memory, and four readers do: 17 runs, then 4, then 1.
+        #expect(scratch.fileCount.withLock { $0 } == 17 + 4 + 1)
+    }
+
+    @Test func fewFilesAreOpenAndTheirSpaceIsReused() throws {
+        let scratch = MeasuredScratch()
+        let sorter = ExternalSorter(scratch: scratch, memoryByteLimit: 4096)
+        let records = (0..<60_000).map { (number: UInt64) in
+            withUnsafeBytes(of: number &* 0x9e37_79b9_7f4a) { Array($0) }
+        }
+        try add(records, to: sorter)
+        #expect(try sorted(sorter) == records.sorted { $0.lexicographicallyPrecedes($1) })
+        let usage = scratch.usage.withLock { $0 }
+        #expect(usage.madeFileCount > 300)
+        #expect(usage.mostOpenFiles < 80)
+        #expect(usage.mostBytes <= 12 * records.count)
     }
 
     @Test func tooLongRecordIsRefusedAndTheOthersStay() throws {

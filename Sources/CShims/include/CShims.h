@@ -22,6 +22,9 @@ const void *cshims_memmem(
 /// fallocate(2) with mode 0: reserves and zero-fills [offset, offset + count). 0, or an errno value.
 int cshims_fallocate(int descriptor, off_t offset, off_t count);
 
+/// Frees the space of [offset, offset + count), which then reads as zeros. 0, or an errno value.
+int cshims_punch_hole(int descriptor, off_t offset, off_t count);
+
 /// syncfs(2), where that is as reliable as an fsync of every file: on ext4, XFS and Btrfs, and from Linux 5.8 on, which
 /// reports its errors. 0, or -1 with errno set, to EOPNOTSUPP elsewhere.
 int cshims_sync_file_system(int descriptor);
