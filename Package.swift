@@ -255,7 +255,8 @@ let package = Package(
         .target(
             name: "FileImport",
             dependencies: [
-                "ImportPipeline", "Importer", "Multiformats", "PosixIO", "Spill", "Unpacking",
+                "Chunker", "ImportPipeline", "Importer", "Multiformats", "PosixIO", "Spill",
+                "Unpacking",
             ]),
         .target(
             name: "IngestClient",
@@ -506,7 +507,8 @@ let package = Package(
         .testTarget(
             name: "UploadServiceTests",
             dependencies: [
-                "CZlib", "IngestAPI", "Multiformats", "ShardPlanner", "Unpacking", "UploadService",
+                "CZlib", "IngestAPI", "Multiformats", "ShardPlanner", "ShardReading", "Spill",
+                "Unpacking", "UploadService",
             ]),
         .testTarget(name: "ZstandardTests", dependencies: ["Zstandard"]),
         .testTarget(

@@ -19,6 +19,15 @@ public struct ChunkerSpec: Equatable, Sendable, CustomStringConvertible {
     /// 262144-byte chunks.
     public static let standard = ChunkerSpec(kind: .size(262_144))
 
+    /// The usual length of a large file's chunks.
+    package var averageByteCount: Int {
+        switch kind {
+        case .size(let byteCount): byteCount
+        case .rabin(_, let average, _): average
+        case .buzhash: 256 << 10
+        }
+    }
+
     private init(kind: Kind) {
         self.kind = kind
     }

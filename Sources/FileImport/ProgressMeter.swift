@@ -9,6 +9,7 @@ package final class ProgressMeter: Sendable {
     /// Negative while unknown.
     private let total = Atomic<Int>(-1)
     private let shards = Atomic<Int>(0)
+    private let currentStep = Mutex<String?>(nil)
 
     /// What is done with the bytes, for a log.
     package let phase: String
@@ -40,6 +41,12 @@ package final class ProgressMeter: Sendable {
     package var shardCount: Int {
         get { shards.load(ordering: .relaxed) }
         set { shards.store(newValue, ordering: .relaxed) }
+    }
+
+    /// What the service is doing after the last byte.
+    package var step: String? {
+        get { currentStep.withLock { $0 } }
+        set { currentStep.withLock { $0 = newValue } }
     }
 
     /// Bytes transferred by this process. Unlike `byteCount`, it does not jump on a resume.

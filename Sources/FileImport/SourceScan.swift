@@ -1,3 +1,4 @@
+import Chunker
 import PosixIO
 
 package struct SourceSize: Sendable {
@@ -5,6 +6,12 @@ package struct SourceSize: Sendable {
     package let contentByteCount: Int
     /// With an allowance for each entry.
     package let totalByteCount: Int
+    let entryCount: Int
+
+    /// About the most blocks that the source becomes.
+    package func blockCount(with chunker: ChunkerSpec) -> Int {
+        contentByteCount / chunker.averageByteCount + entryCount
+    }
 }
 
 /// Walks inputs before an upload and reports every unreadable entry, not only the first.
@@ -53,7 +60,8 @@ package struct SourceScan {
                 if entryCount.isMultiple(of: 64) { await Task.yield() }
             }
         }
-        return SourceSize(contentByteCount: contentByteCount, totalByteCount: total)
+        return SourceSize(
+            contentByteCount: contentByteCount, totalByteCount: total, entryCount: entryCount)
     }
 
     package func finish() throws {

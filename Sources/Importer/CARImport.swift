@@ -72,6 +72,10 @@ package struct CARImport {
 
     var search = Search()
 
+    /// Whether the links of added blocks are ignored until `addLinks` supplies them. A caller that has
+    /// most of their targets elsewhere then pays no table entry for those.
+    package var defersLinks = false
+
     /// Linked or named as a root, but not added so far.
     private(set) var awaitedCount = 0
 
@@ -94,7 +98,9 @@ package struct CARImport {
         guard !roots.isEmpty else { throw .noRoots }
         self.scratch = scratch
         keys = CIDKeys(seed: seed)
-        blocks = SpillTable(scratch: scratch, memoryEntryLimit: 1 << 16, seed: seed)
+        blocks = SpillTable(
+            scratch: scratch, memoryEntryLimit: 1 << 16,
+            filterByteLimit: SpillTable.perBlockFilterByteLimit, seed: seed)
         do {
             linkLists = LinkListFile(try scratch.makeFile())
         } catch {
@@ -157,12 +163,20 @@ package struct CARImport {
     private mutating func note(
         _ cid: CID, _ key: Key32, _ facts: Facts, isAwaited: Bool
     ) throws(CARImportError) {
-        let list = facts.links.isEmpty ? nil : try append(facts.links, of: cid)
+        let links = defersLinks ? [] : facts.links
+        let list = links.isEmpty ? nil : try append(links, of: cid)
         try store(key, .present(list: list))
         if isAwaited { awaitedCount -= 1 } else { hasUnawaitedBlocks = true }
         blockCount += 1
         for (index, root) in zip(rootIndices[key] ?? [], facts.roots) { described[index] = root }
-        try expect(facts.links)
+        try expect(links)
+    }
+
+    /// Supplies the deferred links of an added block, except those that are known to be complete.
+    /// Call it at most once per block, after the last `add` and before the search.
+    package mutating func addLinks(_ links: [CID], of cid: CID) throws(CARImportError) {
+        try store(keys.key(of: cid.asV1), .present(list: try append(links, of: cid)))
+        try expect(links)
     }
 
     /// Whether the block has been added, under either CID version.

@@ -28,7 +28,7 @@ extension ServiceClient {
     package func openUpload(
         _ parameters: AddParameters, _ format: UploadParameters.Format, contentType: String?,
         byteCount: UInt64?, lease: Duration?, key: String, continuing predecessor: String?,
-        joining leader: String? = nil, warn: (String) -> Void = { _ in }
+        joining leader: String? = nil, blockCount: Int? = nil, warn: (String) -> Void = { _ in }
     ) async throws -> String {
         var items = parameters.queryItems.filter { $0.name != "format" }
         items.append(QueryItem(name: "format", value: format.rawValue))
@@ -46,6 +46,9 @@ extension ServiceClient {
             request.headers.replaceOrAdd(name: "Upload-Continues", value: predecessor)
         }
         if let leader { request.headers.replaceOrAdd(name: "Upload-Joins", value: leader) }
+        if let blockCount {
+            request.headers.replaceOrAdd(name: "Upload-Blocks", value: "\(blockCount)")
+        }
         if let lease {
             request.headers.replaceOrAdd(
                 name: "Upload-Lease", value: "\(lease.components.seconds)")

@@ -17,6 +17,8 @@ final class ArchiveImport {
     private let scratch: any ScratchSpace
     private var reader = SectionReader()
     private var completeness: CARImport?
+    /// Set for an upload that continues another. `completeness` then gets the links at the end.
+    private let links: ReceivedLinks?
     private let verifier: SectionVerifier
     /// The checkpoint that is reached when this many batches are stored.
     private var mark: (batchCount: Int, tail: [UInt8], reached: ImportCheckpoint.Handler)?
@@ -30,6 +32,7 @@ final class ArchiveImport {
     init(sink: UploadSession, storage: LocalStorage, slabs: SlabPool, isRecorded: Bool = false) {
         self.sink = sink
         scratch = storage.scratch
+        links = sink.inherited == nil ? nil : ReceivedLinks(scratch: storage.scratch)
         verifier = SectionVerifier(workers: storage.hashers, slabs: slabs)
         records = isRecorded ? [] : nil
     }
@@ -72,9 +75,7 @@ final class ArchiveImport {
         let block = section.block
         let added = try completeness!.add(section.cid, block)
         guard case .new(let facts) = added else { return }
-        if !facts.links.isEmpty {
-            try sink.inherited?.note(facts.links, of: section.cid, bytes: Array(block))
-        }
+        try links?.add(facts.links, of: section.cid, bytes: block)
         try await sink.put(section.cid, BlockBytes(payload: block))
         if sink.isIndexed, Skeleton.includes(section.cid, head: block, byteCount: block.count) {
             record(.node(section.cid, Array(block)))
@@ -112,12 +113,12 @@ final class ArchiveImport {
 
     /// The leaves that the client omitted because an earlier upload has them count as part of the CAR.
     private func adoptInheritedLeaves() async throws {
-        try await sink.adoptOmittedLeaves { cid in
+        guard let links else { return }
+        try await sink.adoptOmittedLeaves(of: links) { [completeness] cid in
             // The description of a root needs its bytes.
             try completeness?.contains(cid) == false && completeness?.isRoot(cid) == false
-        } _: { cid in
-            try completeness?.addAgain(cid, CARImport.Facts(links: [], roots: []))
         }
+        try links.forEachParent { try completeness?.addLinks($1, of: $0) }
     }
 
     /// Takes each block that the root reaches, and the CAR omits, from the base.
@@ -197,12 +198,14 @@ final class ArchiveImport {
         case .block(let cid, let byteCount, let facts):
             guard completeness != nil else { throw ImportRecordError(offset: 0) }
             try completeness!.addAgain(cid, facts)
-            try sink.inherited?.note(facts.links, of: cid, bytes: nil)
+            try links?.add(facts.links, of: cid, bytes: nil)
             try await sink.putAgain(cid, blockByteCount: byteCount)
         case .node(let cid, let bytes):
             guard completeness != nil else { throw ImportRecordError(offset: 0) }
-            _ = try bytes.withUnsafeBytes { try completeness?.add(cid, $0) }
-            try sink.inherited?.note([], of: cid, bytes: bytes)
+            try bytes.withUnsafeBytes { block in
+                guard case .new(let facts) = try completeness?.add(cid, block) else { return }
+                try links?.add(facts.links, of: cid, bytes: block)
+            }
             try await sink.putAgain(cid, bytes: bytes)
         }
     }
@@ -224,6 +227,7 @@ final class ArchiveImport {
             completeness = try CARImport(
                 roots: [Self.placeholder], scratch: scratch, seed: UInt64.random(in: 0...UInt64.max)
             )
+            completeness?.defersLinks = links != nil
         }
         for root in roots where declaredRoots.insert(root.asV1).inserted && root != Self.placeholder
         {

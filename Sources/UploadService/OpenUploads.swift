@@ -1,5 +1,6 @@
 import ClusterCore
 import Foundation
+import IngestAPI
 import Logging
 import PeerRuntime
 import Pinset
@@ -84,6 +85,10 @@ package actor OpenUploads {
         guard let offset = try? await maker.journalEnd(of: id)?.offset else { return nil }
         if turn == self.turn, userCounts[id] == nil { offsets[id] = offset }
         return offset
+    }
+
+    package func commitProgress(of id: UploadID) async -> UploadStatus.Commit? {
+        await resources[id]?.commitProgress
     }
 
     private func enter(_ id: UploadID) {

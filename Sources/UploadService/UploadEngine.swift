@@ -147,6 +147,9 @@ final class UploadEngine: @unchecked Sendable {
         return result
     }
 
+    /// Any task may read it.
+    var commitProgress: UploadStatus.Commit? { session.commitProgress.withLock { $0 } }
+
     /// Ends a stream with its acknowledged blocks. An incomplete last block is dropped.
     func sealStream() async throws { try await session.sealStream() }
 

@@ -33,7 +33,7 @@ extension UploadMaker {
         in shards: InheritedShards, _ write: (ByteBuffer) async throws -> Void
     ) async throws {
         var shards = shards
-        try await shards.readSections(with: bases.reader.shards, log: log) { _, _, sections in
+        try await shards.readSections(with: bases.reader.shards, log: log) { _, sections in
             var buffer = ByteBufferAllocator().buffer(capacity: 32 * sections.count)
             for section in sections {
                 buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: 32) { space in
@@ -50,7 +50,7 @@ extension UploadMaker {
         in shards: InheritedShards, _ write: (ByteBuffer) async throws -> Void
     ) async throws {
         var shards = shards
-        try await shards.readSections(with: bases.reader.shards, log: log) { _, cid, sections in
+        try await shards.readSections(with: bases.reader.shards, log: log) { cid, sections in
             let blocks = sections.flatMap { ShardListing.record($0.key, byteCount: $0.range.count) }
             try await write(
                 ByteBuffer(bytes: ShardListing.record(cid.multihashKey32, byteCount: 0) + blocks))

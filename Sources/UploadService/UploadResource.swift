@@ -214,6 +214,8 @@ package actor UploadResource {
     /// Bytes that are acknowledged, while that is known without reading the journal.
     var offset: Int? { engine?.offset }
 
+    var commitProgress: UploadStatus.Commit? { engine?.commitProgress }
+
     /// How long the upload has been in memory without being used; `nil` when it is neither.
     var idleTime: Duration? {
         isBusy || engine == nil ? nil : lastUse.duration(to: .now)

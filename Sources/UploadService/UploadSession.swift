@@ -46,6 +46,8 @@ final class UploadSession: BlockSink {
     var attributeSource: ClaimID?
     /// Any task sets it when another request waits for the upload.
     let isAwaited = Atomic(false)
+    /// Set once the commit has reached a step whose time grows with the blocks. Any task reads it.
+    let commitProgress = Mutex<UploadStatus.Commit?>(nil)
     /// Receives each finished entry, with the peers of the newest shard.
     var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
 
@@ -138,6 +140,7 @@ final class UploadSession: BlockSink {
     /// - Returns: The block's bytes if they are needed or may contain links.
     func reuse(_ cid: CID, needsBytes: Bool) async throws -> [UInt8]? {
         guard let base, let block = try await base.take(cid) else {
+            if try inherited?.isOmittedLeaf(cid) == true { return nil }
             guard let inherited, let stored = try await inherited.verified(cid) else {
                 throw BaseError.blockMissing(cid)
             }
@@ -157,18 +160,28 @@ final class UploadSession: BlockSink {
 
     /// Takes the inherited leaves that received blocks link to, and that neither the client nor the
     /// base has supplied.
-    func adoptOmittedLeaves(where isMissing: (CID) throws -> Bool, _ adopted: (CID) throws -> Void)
+    func adoptOmittedLeaves(
+        of links: ReceivedLinks, where isMissing: @escaping (CID) throws -> Bool
+    )
         async throws
     {
-        // A node in an incomplete base can link to a block that the base lacks.
-        try await inherited?.forEachOmittedLeaf(trustsLinks: base?.selection.isComplete != false) {
-            cid in
-            guard try isMissing(cid) else { return false }
-            return try await base?.contains([cid]) != [true]
-        } _: { cid, block in
-            adopt(cid, block, bytes: nil)
-            try adopted(cid)
-        }
+        guard let inherited else { return }
+        let join = LeafJoin(
+            links: links, inherited: inherited,
+            // A node in an incomplete base can link to a block that the base lacks.
+            trustsLinks: base?.selection.isComplete != false,
+            areMissing: { [base] cids in
+                let missing = try cids.map(isMissing)
+                guard let stored = try await base?.contains(cids) else { return missing }
+                return zip(missing, stored).map { $0 && !$1 }
+            },
+            adopt: { self.adopt($0, $1, bytes: nil) },
+            report: { self.reportCommit(UploadStatus.Commit.verifying, $0, of: $1) })
+        try await join.run()
+    }
+
+    private func reportCommit(_ step: String, _ done: Int, of total: Int) {
+        commitProgress.withLock { $0 = UploadStatus.Commit(step: step, done: done, total: total) }
     }
 
     private func adopt(_ cid: CID, _ block: InheritedBlocks.Block, bytes: UnsafeRawBufferPointer?) {
@@ -510,7 +523,8 @@ final class UploadSession: BlockSink {
     private func publishIndex(of root: CID, newShards: [CID]) async {
         do {
             try await layer.storeIndex(
-                root: root, newShards: newShards, ofNewBlocks: provenByteCount != nil)
+                root: root, newShards: newShards, ofNewBlocks: provenByteCount != nil
+            ) { reportCommit(UploadStatus.Commit.indexing, $0, of: $1) }
         } catch {
             log.warning(
                 "cannot store the dataset index; it will be rebuilt in the background",

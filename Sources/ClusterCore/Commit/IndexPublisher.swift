@@ -18,7 +18,10 @@ package struct IndexPublisher: Sendable {
     /// Requires cluster version 2. A failure leaves nothing behind.
     ///
     /// - Parameter layout: A flat layout, a layer or an open upload.
-    package func publish(_ index: IndexReader, for layout: UploadID) async throws {
+    package func publish(
+        _ index: IndexReader, for layout: UploadID,
+        report: (_ storedPageCount: Int, _ pageCount: Int) -> Void = { _, _ in }
+    ) async throws {
         let policy = try await peer.driver.read { $0.layer(layout)?.policy }
         guard let policy else { throw CommandRefused(refusal: .unknownUpload(layout)) }
         var options = UploadOptions(
@@ -31,6 +34,7 @@ package struct IndexPublisher: Sendable {
         try await writer.open()
         do {
             for start in stride(from: 0, to: index.pageCount, by: Self.batchPageCount) {
+                report(start, index.pageCount)
                 let numbers = start..<min(start + Self.batchPageCount, index.pageCount)
                 let pages = try await peer.storage.workers.run { try index.pages(numbers) }
                 for page in pages { try await writer.append(page.cid, page.bytes) }

@@ -62,7 +62,9 @@ package final class LayerBuilder: BlockSink {
         // A client must not be able to predict the layout of the table.
         let seed = UInt64.random(in: 0...UInt64.max)
         keys = CIDKeys(seed: seed)
-        seen = SpillTable(scratch: peer.storage.scratch, memoryEntryLimit: 1 << 16, seed: seed)
+        seen = SpillTable(
+            scratch: peer.storage.scratch, memoryEntryLimit: 1 << 16,
+            filterByteLimit: SpillTable.perBlockFilterByteLimit, seed: seed)
         writer.loadEnvelopes = { shard in
             var envelopes: [CID: EnvelopeSection] = [:]
             try await reader.shards.scan(shard) { blocks in
@@ -227,12 +229,15 @@ package final class LayerBuilder: BlockSink {
     }
 
     /// Stores the index in an upload of its own, unless the layer needs none or has it.
-    package func storeIndex(root: CID, newShards: [CID], ofNewBlocks: Bool = false) async throws {
+    package func storeIndex(
+        root: CID, newShards: [CID], ofNewBlocks: Bool = false,
+        report: (_ storedPageCount: Int, _ pageCount: Int) -> Void = { _, _ in }
+    ) async throws {
         guard !isIndexStored, let index = ofNewBlocks ? newBlockIndex : index,
             try await needsIndex(newShardCount: newShards.count)
         else { return }
         let built = try await index.finish(root: root, newShards: newShards)
-        try await IndexPublisher(peer).publish(built, for: id)
+        try await IndexPublisher(peer).publish(built, for: id, report: report)
         isIndexStored = true
     }
 

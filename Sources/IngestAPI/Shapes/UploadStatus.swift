@@ -35,6 +35,22 @@ package struct UploadStatus: Equatable, Sendable, Codable {
         }
     }
 
+    /// How far the commit of an upload with many blocks has come.
+    package struct Commit: Equatable, Sendable, Codable {
+        /// The step that counts the links whose blocks have been looked up.
+        package static let verifying = "verifying"
+        /// The step that counts the stored pages of the dataset's index.
+        package static let indexing = "indexing"
+
+        package var step: String
+        package var done: Int
+        package var total: Int
+
+        package init(step: String, done: Int, total: Int) {
+            (self.step, self.done, self.total) = (step, done, total)
+        }
+    }
+
     package var id: String
     package var state: State
     package var name: String
@@ -59,6 +75,8 @@ package struct UploadStatus: Equatable, Sendable, Codable {
     package var continuedBy: String?
     /// The IDs of its streams that still accept data.
     package var streams: [String]?
+    /// Set during its commit, if the peer that is asked is its coordinator.
+    package var commit: Commit?
     /// The root, once it is committed.
     package var root: String?
     /// The version that the commit resulted in.
@@ -82,7 +100,7 @@ package struct UploadStatus: Equatable, Sendable, Codable {
 
     private enum CodingKeys: String, CodingKey {
         case id, state, name, owner, coordinator, opened, offset, received, length, root, error
-        case dataset, warning, waiting, streams, content
+        case dataset, warning, waiting, streams, content, commit
         case datasetID = "dataset_id"
         case isPinned = "pinned"
         case lastActive = "last_active"

@@ -18,6 +18,8 @@ struct ResumingTransfer {
     /// Whether the source can be read again, so that another upload can continue this one.
     let canContinue: Bool
 
+    private var commit: CommitWatch { CommitWatch(client: client, upload: upload, meter: meter) }
+
     /// - Returns: The root as it is found here, and what the service says of it.
     /// - Throws: What trying again would not change; and what happened last, when nothing got through for
     ///   too long.
@@ -28,6 +30,8 @@ struct ResumingTransfer {
         // Where the request before has begun, and whether it was answered with success.
         var former: UInt64?
         var (wasTaken, wasStranded) = (false, false)
+        // A commit that has to be repeated counts as a failure.
+        var hasAwaitedCommit = false
         var wait = CoordinatorWait(patience: retries.patience, canContinue: canContinue)
         while true {
             var isSending = false
@@ -53,6 +57,9 @@ struct ResumingTransfer {
                         if offset == body.byteCount { root = try await body.finish() }
                     }
                     if let root {
+                        // Unstructured because it exists only with a progress bar.
+                        let watching = isWatched ? Task { [commit] in await commit.show() } : nil
+                        defer { watching?.cancel() }
                         let answer = try await client.complete(
                             upload, at: offset, root: root.cid)
                         return (root, answer)
@@ -65,6 +72,12 @@ struct ResumingTransfer {
                 throw error
             } catch let error as ClientError {
                 wasTaken = false
+                if root != nil, error.isPassing,
+                    try await commit.awaitEnd(patience: retries.patience),
+                    !exchange(&hasAwaitedCommit, with: true)
+                {
+                    continue
+                }
                 // A request that failed after hours may have brought much.
                 if isSending, let former, error.isPassing {
                     await lookForProgress(since: former, &retries)

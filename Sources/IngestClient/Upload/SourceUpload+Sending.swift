@@ -136,7 +136,7 @@ extension SourceUpload {
     /// - Returns: The upload's ID.
     func open(
         _ format: UploadParameters.Format, contentType: String? = nil, byteCount: UInt64?,
-        key: String, _ retries: inout Retries
+        blockCount: Int? = nil, key: String, _ retries: inout Retries
     ) async throws -> String {
         let lease = current.state == nil ? Self.unsavedLease : nil
         var parameters = parameters
@@ -144,7 +144,8 @@ extension SourceUpload {
         let opening = { @Sendable [client, parameters, predecessor, notify = context.notify] in
             try await client.openUpload(
                 parameters, format, contentType: contentType, byteCount: byteCount, lease: lease,
-                key: key, continuing: predecessor?.upload, warn: { notify("warning: \($0)") })
+                key: key, continuing: predecessor?.upload, blockCount: blockCount,
+                warn: { notify("warning: \($0)") })
         }
         // The service reads the index of each inherited shard first.
         let usual = retries.patience

@@ -1,8 +1,13 @@
 import FileImport
 import IngestAPI
+import PosixIO
+import ShardPlanner
 
 /// Uploads whose leaves are sent in several streams while the source is read (RFC 0043).
 extension SourceUpload {
+    /// The most scratch space that a plan takes for each block.
+    private static let scratchByteCountPerBlock = 200
+
     /// Measures a source without a base, unless it is small or the service has no streams.
     ///
     /// - Throws: If any entry is unreadable, after reporting all of them.
@@ -38,11 +43,13 @@ extension SourceUpload {
     {
         guard context.isResumable else { return partial(try await makePlan(base, cache: cache)) }
         let upload = sendingBlocks
+        let blockCount = try size?.blockCount(with: parameters.importOptions().chunker)
+        if let blockCount { warnIfScratchIsShort(blockCount: blockCount) }
         let group = StreamGroup(
             context, upload.parameters,
             stored: predecessor?.blocks ?? .none(scratch: context.workshop.scratch),
             expectedByteCount: size?.totalByteCount
-        ) { try await upload.openLeader(byteCount: size?.totalByteCount) }
+        ) { try await upload.openLeader(byteCount: size?.totalByteCount, blockCount: blockCount) }
         let plan: VersionPlan
         do {
             defer { history.streamedByteCount += Int(clamping: group.sentByteCount) }
@@ -59,6 +66,19 @@ extension SourceUpload {
                 upload: leader, shardCount: status.shardsSealed, blocks: group.stored)
         }
         return rest
+    }
+
+    private func warnIfScratchIsShort(blockCount: Int) {
+        let directory = context.workshop.scratch.directory
+        let needed = min(blockCount, 1 << 50) * Self.scratchByteCountPerBlock
+        // An unusable directory is reported when a file is needed there, which it may never be.
+        guard let free = try? FileSystem.loadSpace(directory).freeByteCount, needed > free else {
+            return
+        }
+        context.notify(
+            "warning: this upload needs about \(ByteCountText.text(needed)) of temporary files in "
+                + "\(directory), which has \(ByteCountText.text(free)) free; set TMPDIR to a larger "
+                + "local disk, or use larger blocks (--chunker size-1048576)")
     }
 
     /// A file that changes while it is read costs another walk, which reads it from a copy. The
@@ -82,8 +102,10 @@ extension SourceUpload {
 
     /// Opens the upload that the streams join, unless the predecessor can be that upload.
     ///
-    /// - Parameter byteCount: What the service checks its free space against.
-    private func openLeader(byteCount: Int?) async throws -> String {
+    /// - Parameters:
+    ///   - byteCount: What the service checks its free space against.
+    ///   - blockCount: What it checks its scratch space against.
+    private func openLeader(byteCount: Int?, blockCount: Int?) async throws -> String {
         try current.lockState()
         let leader: String
         if let predecessor, predecessor.isJoinable, predecessor.passesOnTerms {
@@ -91,7 +113,7 @@ extension SourceUpload {
         } else {
             var retries = context.retries
             leader = try await open(
-                .car, byteCount: byteCount.map { UInt64($0) },
+                .car, byteCount: byteCount.map { UInt64($0) }, blockCount: blockCount,
                 key: "\(UInt64.random(in: 0...UInt64.max))-\(UInt64.random(in: 0...UInt64.max))",
                 &retries)
         }

@@ -24,7 +24,9 @@ final class BaseBlocks {
     init(root: CID, isComplete: Bool, scratch: any ScratchSpace) {
         self.root = root
         self.isComplete = isComplete
-        table = SpillTable(scratch: scratch, seed: UInt64.random(in: 0...UInt64.max))
+        table = SpillTable(
+            scratch: scratch, filterByteLimit: SpillTable.perBlockFilterByteLimit,
+            seed: UInt64.random(in: 0...UInt64.max))
     }
 
     /// Stands in for a base when an upload without one is planned.

@@ -78,7 +78,9 @@ final class VersionPlanner: BlockSink {
         self.streams = streams
         router = try BlockRouter(streams: streams, scratch: workshop.scratch)
         keys = CIDKeys(seed: seed)
-        planned = SpillTable(scratch: workshop.scratch, memoryEntryLimit: 1 << 16, seed: seed)
+        planned = SpillTable(
+            scratch: workshop.scratch, memoryEntryLimit: 1 << 16,
+            filterByteLimit: SpillTable.perBlockFilterByteLimit, seed: seed)
     }
 
     /// - Parameter meter: Counts the bytes that are read, or with streams those that are done.

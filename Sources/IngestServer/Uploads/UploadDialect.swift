@@ -20,6 +20,8 @@ extension HTTPField.Name {
     static let uploadOfflineBytes = HTTPField.Name("Upload-Offline-Bytes")!
     static let uploadWarning = HTTPField.Name("Upload-Warning")!
     static let uploadStreams = HTTPField.Name("Upload-Streams")!
+    /// About how many blocks the streams of a new upload will send.
+    static let uploadBlocks = HTTPField.Name("Upload-Blocks")!
     static let uploadRenew = HTTPField.Name("Upload-Renew")!
     static let uploadDraftInteropVersion = HTTPField.Name("Upload-Draft-Interop-Version")!
     /// The root of a complete upload.

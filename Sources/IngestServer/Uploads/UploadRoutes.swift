@@ -214,6 +214,7 @@ struct UploadRoutes: Sendable {
         if let streamed = try await streamedByteCount(of: id) {
             status.offset = (status.offset ?? 0) + UInt64(streamed)
         }
+        status.commit = await uploads.commitProgress(of: id)
         status.received = slots.receivedByteCount(of: id).map { UInt64($0) }
         return status
     }

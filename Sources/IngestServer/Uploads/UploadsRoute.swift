@@ -99,6 +99,13 @@ struct UploadsRoute: Sendable {
                 fields[.uploadWarning] = try await maker.placementWarning(
                     for: id, byteCount: opening.length)
             }
+            // The count is a hint, so one that is no number is ignored.
+            if let blockCount = request.headers[.uploadBlocks].flatMap({ UInt($0) }),
+                let warning = try await maker.scratchWarning(
+                    for: id, blockCount: Int(clamping: blockCount))
+            {
+                fields[values: .uploadWarning].append(warning)
+            }
             return created(id, fields)
         }
         let isFound = given != nil || dialect.knowsResumptionSupported(request)

@@ -26,24 +26,30 @@ final class InheritedBlocks {
         }
     }
 
-    /// Stands for a link without a size, and for links that disagree.
-    private static let unknownSize = UInt64.max
+    /// Some blocks of one shard.
+    struct Tally: Equatable {
+        var count = 0
+        var byteCount = 0
+
+        mutating func add(_ blockByteCount: Int) {
+            count += 1
+            byteCount += blockByteCount
+        }
+    }
+
     private static let lengthBitCount: UInt64 = 22
 
     let selection: InheritedSelection
     private let shards: [ShardDescription]
-    /// An entry's offset is the end of its section. Its length is that of a plain section, or of an
-    /// envelope's block if that is known.
-    private let index: IndexReader
+    let sections: InheritedSections
     private let reader: ShardReader
-    /// The size that the received nodes state for each inherited block that they link to.
-    private let linkSizes: SpillTable
-    private let linked: CIDQueue
-    private let keys: CIDKeys
+    /// Two bits for each section: whether it is an omitted leaf as a raw block, and as dag-pb.
+    private var omittedLeaves: [UInt8] = []
     /// The offset, the length and the kind of each block of `scannedShards`.
     private let scanned: SpillTable
     private var scannedShards: Set<Int> = []
-    private var taken: [(count: Int, byteCount: Int)]
+    /// By shard.
+    private(set) var taken: [Tally]
     private(set) var takenByteCount = 0
     /// Covers the sequence of taken blocks. A replay that took others would misread its shards.
     private(set) var checksum: UInt64 = 0
@@ -52,32 +58,22 @@ final class InheritedBlocks {
     init(_ source: InheritedShards, peer: CommitEnvironment, reader: ShardReader) async throws {
         var source = source
         let memoryEntryLimit = 1 << 16
-        // In a file, the lookups of each block take four system calls.
+        // In a file, the lookup of each received block takes a system call.
         let isSmall = source.shards.reduce(0) { $0 + $1.description.blockCount } <= memoryEntryLimit
-        let builder = IndexBuilder(scratch: isSmall ? MemoryScratch() : peer.storage.scratch)
-        try await source.readSections(with: reader, log: peer.log) { number, _, sections in
-            for section in sections {
-                let byteCount =
-                    section.envelopeByteCount == nil ? section.range.count : section.blockByteCount
-                let extent = BlockExtent(
-                    shard: number, offset: section.range.upperBound, byteCount: byteCount ?? 0,
-                    envelopeByteCount: section.envelopeByteCount)
-                try builder.add(key: section.key, codec: .raw, at: extent, node: nil)
-            }
+        let sections = try InheritedSections(
+            scratch: isSmall ? MemoryScratch() : peer.storage.scratch)
+        try await source.readSections(with: reader, log: peer.log) { _, listed in
+            try sections.addShard(listed)
         }
+        try await peer.storage.workers.run { try sections.sort() }
         (selection, shards) = (source.selection, source.shards.map(\.description))
-        index = try await peer.storage.workers.run {
-            [cids = source.shards.map(\.description.cid)] in
-            try builder.finish(root: .emptyInline, shards: cids)
-        }
+        self.sections = sections
         self.reader = reader
-        // A client must not be able to predict the layout of the tables.
-        let (seed, scratch) = (UInt64.random(in: 0...UInt64.max), peer.storage.scratch)
-        keys = CIDKeys(seed: seed)
-        linkSizes = SpillTable(scratch: scratch, memoryEntryLimit: memoryEntryLimit, seed: seed)
-        scanned = SpillTable(scratch: scratch, memoryEntryLimit: memoryEntryLimit, seed: seed)
-        linked = try CIDQueue(scratch: scratch)
-        taken = shards.map { _ in (0, 0) }
+        // A client must not be able to predict the layout of the table.
+        scanned = SpillTable(
+            scratch: peer.storage.scratch, memoryEntryLimit: memoryEntryLimit,
+            seed: UInt64.random(in: 0...UInt64.max))
+        taken = shards.map { _ in Tally() }
     }
 
     /// The shards that hold a taken block, in their original order.
@@ -87,8 +83,13 @@ final class InheritedBlocks {
 
     /// The block, if the digest index agrees with its length. Nothing is known about its links.
     func find(_ cid: CID, byteCount: Int) throws -> Block? {
-        for entry in try entries(for: cid) {
-            let listed = entry.extent
+        find(cid, byteCount: byteCount, among: try sections.sections(with: cid.multihashKey32))
+    }
+
+    private func find(_ cid: CID, byteCount: Int, among sections: [InheritedSections.Section])
+        -> Block?
+    {
+        for listed in sections {
             let isConsistent =
                 listed.envelopeByteCount == nil
                 ? listed.byteCount == CARWriter.sectionByteCount(cid, blockByteCount: byteCount)
@@ -96,7 +97,7 @@ final class InheritedBlocks {
             guard isConsistent else { continue }
             let extent = BlockExtent(
                 shard: listed.shard,
-                offset: listed.offset - (listed.envelopeByteCount ?? byteCount),
+                offset: listed.end - (listed.envelopeByteCount ?? byteCount),
                 byteCount: byteCount, envelopeByteCount: listed.envelopeByteCount)
             return Block(shard: shards[listed.shard].cid, extent: extent, isLeaf: false)
         }
@@ -105,8 +106,7 @@ final class InheritedBlocks {
 
     /// Records that the upload uses a block. Call it once per block.
     func take(_ cid: CID, _ block: Block) {
-        taken[block.extent.shard].count += 1
-        taken[block.extent.shard].byteCount += block.extent.byteCount
+        taken[block.extent.shard].add(block.extent.byteCount)
         takenByteCount += block.extent.byteCount
         checksum = checksum &* 31 &+ cid.multihashKey32.word0
     }
@@ -117,85 +117,61 @@ final class InheritedBlocks {
 
     // MARK: Omitted blocks
 
-    /// Notes the links of a received block.
-    ///
-    /// - Parameter bytes: Required for dag-pb, whose links have sizes.
-    func note(_ links: [CID], of parent: CID, bytes: [UInt8]?) throws {
-        var sizes = links.map { (cid: $0, size: Self.unknownSize) }
-        if parent.codec == .dagPB, let bytes {
-            sizes = try DagPBNode(decoding: bytes).links.map {
-                ($0.cid, $0.hasTsize ? $0.tsize : Self.unknownSize)
-            }
-        }
-        for (cid, size) in sizes {
-            if let inline = cid.identityData {
-                guard DAGLinks.canHold(cid.codec) else { continue }
-                let inner = try inline.withUnsafeBytes { try DAGLinks.links(of: cid, $0) }
-                try note(inner, of: cid, bytes: inline)
-            } else if let known = try linkSizes.lookup(key(of: cid)) {
-                if known != size { try linkSizes.insert(key(of: cid), Self.unknownSize) }
-            } else if try !entries(for: cid).isEmpty {
-                try linkSizes.insert(key(of: cid), size)
-                try linked.append(cid)
-            }
-        }
+    func total(ofShard number: Int) -> Tally {
+        Tally(count: shards[number].blockCount, byteCount: shards[number].payloadByteCount)
     }
 
-    /// Visits the leaves that received blocks link to and that `isMissing` selects.
-    ///
-    /// A link whose size is the stored length proves a leaf, because the root's CID covers it. The
-    /// length of a compressed block has no second source, so its shard's total must match too.
-    ///
-    /// - Parameter trustsLinks: Whether every link to these blocks has been noted.
-    func forEachOmittedLeaf(
-        trustsLinks: Bool, where isMissing: (CID) async throws -> Bool,
-        _ visit: (CID, Block) async throws -> Void
-    ) async throws {
-        var (totals, rest) = (taken, linked)
-        let hasEnvelopes = shards.contains(where: \.isCompressed)
-        while hasEnvelopes, let cid = try rest.pop() {
-            guard try await isMissing(cid), let extent = try stated(cid)?.extent else { continue }
-            totals[extent.shard].count += 1
-            totals[extent.shard].byteCount += extent.byteCount
+    /// The block that a link describes if its target is a leaf.
+    func stated(by link: ReceivedLinks.Link, among sections: [InheritedSections.Section]) -> Block?
+    {
+        guard link.target.codec == .raw || link.target.codec == .dagPB else { return nil }
+        return link.byteCount.flatMap { find(link.target, byteCount: $0, among: sections) }
+    }
+
+    /// - Parameter found: All sections with the block's key.
+    func noteOmittedLeaf(_ cid: CID, among found: [InheritedSections.Section]) {
+        guard let (index, mask) = Self.bit(of: cid, among: found) else { return }
+        if omittedLeaves.isEmpty {
+            omittedLeaves = Array(repeating: 0, count: sections.count / 4 + 1)
         }
-        func isProven(_ block: Block) -> Bool {
-            let shard = shards[block.extent.shard]
-            return block.extent.envelopeByteCount == nil
-                || totals[block.extent.shard] == (shard.blockCount, shard.payloadByteCount)
-        }
-        rest = linked
-        while let cid = try rest.pop() {
-            guard try await isMissing(cid) else { continue }
-            if trustsLinks, let block = try stated(cid), isProven(block) {
-                try await visit(cid, block)
-            } else if let block = try await verified(cid), block.isLeaf {
-                try await visit(cid, block)
-            }
-        }
+        omittedLeaves[index] |= mask
+    }
+
+    /// Whether `LeafJoin` has adopted a block, which the completeness check does not know.
+    func isOmittedLeaf(_ cid: CID) throws -> Bool {
+        guard !omittedLeaves.isEmpty,
+            let (index, mask) = Self.bit(
+                of: cid, among: try sections.sections(with: cid.multihashKey32))
+        else { return false }
+        return omittedLeaves[index] & mask != 0
+    }
+
+    private static func bit(of cid: CID, among found: [InheritedSections.Section])
+        -> (index: Int, mask: UInt8)?
+    {
+        guard let first = found.first, cid.codec == .raw || cid.codec == .dagPB else { return nil }
+        let position = 2 * first.number + (cid.codec == .raw ? 0 : 1)
+        return (position / 8, 1 << (position % 8))
     }
 
     /// The block as a scan of its shard describes it. Each shard is scanned once.
     func verified(_ cid: CID) async throws -> Block? {
-        for listed in try entries(for: cid).map(\.extent) {
+        try await verified(cid, among: sections.sections(with: cid.multihashKey32))
+    }
+
+    func verified(_ cid: CID, among found: [InheritedSections.Section]) async throws -> Block? {
+        for listed in found {
             try await scan(listed.shard)
             guard let bits = try scanned.lookup(key(of: cid, in: listed.shard)) else { continue }
             let extent = BlockExtent(
                 shard: listed.shard, offset: Int(bits >> (Self.lengthBitCount + 1)),
                 byteCount: Int(bits >> 1 & (1 << Self.lengthBitCount - 1)),
                 envelopeByteCount: listed.envelopeByteCount)
-            guard extent.offset + extent.storedByteCount == listed.offset else { continue }
+            guard extent.offset + extent.storedByteCount == listed.end else { continue }
             let isLeaf = cid.codec == .dagPB ? bits & 1 == 1 : !DAGLinks.canHold(cid.codec)
             return Block(shard: shards[listed.shard].cid, extent: extent, isLeaf: isLeaf)
         }
         return nil
-    }
-
-    private func stated(_ cid: CID) throws -> Block? {
-        guard cid.codec == .raw || cid.codec == .dagPB,
-            let size = try linkSizes.lookup(key(of: cid)),
-            size <= ReadingLimits.maximumBlockByteCount
-        else { return nil }
-        return try find(cid, byteCount: Int(size))
     }
 
     private func scan(_ number: Int) async throws {
@@ -212,12 +188,6 @@ final class InheritedBlocks {
         }
         scannedShards.insert(number)
     }
-
-    private func entries(for cid: CID) throws -> [IndexEntry] {
-        try index.entries(for: cid.multihashKey32)
-    }
-
-    private func key(of cid: CID) -> SpillKey { SpillKey(keys.key(of: cid.asV1)) }
 
     private func key(of cid: CID, in shard: Int) -> SpillKey {
         let key = cid.multihashKey32

@@ -88,11 +88,9 @@ package struct InheritedShards: Sendable {
     }
 
     /// Visits the sections of each shard in order, and excludes the shards that cannot be read.
-    ///
-    /// - Parameter visit: Receives the shard's number among those that stay, and its CID.
     mutating func readSections(
         with reader: ShardReader, log: Logger,
-        _ visit: (Int, CID, [ListedSection]) async throws -> Void
+        _ visit: (CID, [ListedSection]) async throws -> Void
     ) async throws {
         var rest = exchange(&shards, with: [])[...]
         while !rest.isEmpty {
@@ -106,7 +104,7 @@ package struct InheritedShards: Sendable {
                 try Task.checkCancellation()
                 switch result {
                 case .success(let sections):
-                    try await visit(shards.count, shard.description.cid, sections)
+                    try await visit(shard.description.cid, sections)
                     shards.append(shard)
                 case .failure(let error):
                     log.warning(

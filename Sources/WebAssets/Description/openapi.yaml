@@ -407,6 +407,7 @@ paths:
         - {name: Upload-Continues, in: header, description: 'ID of an upload of the same owner. The new upload ends it and takes over its sealed shards, so that their blocks are not stored again. Needs cluster version 6', schema: {type: string}}
         - {name: Upload-Dataset, in: header, description: 'The id of GET /catalog/NAME. The upload writes to that dataset even after a rename, and fails if it was removed. POST /add takes it too', schema: {type: integer, minimum: 1}}
         - {name: Upload-New-Terms, in: header, description: 'An upload that joins or continues one with the same name inherits its dataset, its policy and its admission. With ?1, it takes only the shards', schema: {enum: ['?0', '?1']}}
+        - {name: Upload-Blocks, in: header, description: 'About how many blocks the streams of this upload will send. Upload-Warning in the response says if the server lacks the scratch space to commit them', schema: {type: integer, minimum: 0}}
         - {name: Upload-Joins, in: header, description: 'ID of an open upload of the same owner. The new upload is a stream of it, and takes a CAR without a root. Completing a stream seals its shards, which the upload that continues the joined one takes over. Needs cluster version 7', schema: {type: string}}
         - {name: Idempotency-Key, in: header, description: Repeating a request with the same key and token returns the same upload, schema: {type: string, minLength: 1, maxLength: 256}}
       requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary}}}}
@@ -2421,6 +2422,14 @@ components:
             note: {type: string, description: 'Its owner and its space, and the commands that continue or release it.'}
         continued_by: {type: string, description: The ID of the open upload that has taken over its sealed shards.}
         streams: {type: array, items: {type: string}, description: The IDs of its streams that still accept data.}
+        commit:
+          type: object
+          description: The progress of a commit with many blocks, if this server is the coordinator. The commit continues when its request times out.
+          required: [step, done, total]
+          properties:
+            step: {type: string, description: '"verifying" counts links, and "indexing" pages of the index.'}
+            done: {type: integer}
+            total: {type: integer}
         length: {type: integer}
         root: {type: string}
         dataset: {$ref: '#/components/schemas/AddedVersion'}

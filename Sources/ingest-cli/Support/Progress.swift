@@ -17,6 +17,8 @@ struct ProgressText {
     /// Bytes a second; 0 while there is nothing to tell it from.
     var rate: Double
     var phase = "transferring"
+    /// See `ProgressMeter.step`.
+    var step: String?
 
     /// Between 0 and 1. Nothing to do is done.
     var fraction: Double? { totalByteCount.map { Self.fraction(passedByteCount, of: $0) } }
@@ -34,6 +36,9 @@ struct ProgressText {
 
     /// - Parameter width: Columns there are; the bar takes what the numbers leave.
     func line(width: Int) -> String {
+        if let step {
+            return String("\(ByteCountText.text(passedByteCount)) sent; \(step)".prefix(width))
+        }
         let rateText = rate >= 1 ? "  \(ByteCountText.text(Int(rate)))/s" : ""
         guard let fraction, let totalByteCount else {
             return String("\(ByteCountText.text(passedByteCount))\(rateText)".prefix(width))
@@ -65,7 +70,11 @@ struct ProgressText {
             parts[0] +=
                 " of \(ByteCountText.text(totalByteCount)) (\(min(99, Int(fraction * 100)))%)"
         }
-        if rate >= 1 { parts.append(Self.speed(Int(rate), secondsLeft: secondsLeft)) }
+        if let step {
+            parts.append(step)
+        } else if rate >= 1 {
+            parts.append(Self.speed(Int(rate), secondsLeft: secondsLeft))
+        }
         return "\(fraction == 1 ? "finishing" : phase): " + parts.joined(separator: ", ")
     }
 
@@ -199,6 +208,7 @@ final class ProgressBar: ProgressDisplay {
             text.passedByteCount += preceding + transfer.meter.byteCount
             text.storedByteCount += preceding + transfer.meter.storedByteCount
             text.phase = transfer.meter.phase
+            if transfers.count == 1 { text.step = transfer.meter.step }
             text.shardCount += transfer.meter.shardCount
             // One of unknown length makes the sum unknown.
             text.totalByteCount = text.totalByteCount.flatMap { sum in

@@ -314,7 +314,26 @@ def expect_rerun_reads_the_rest(bench, contents):
         expect(proxy.sent - before < 18 * MIB and read < 24 * MIB, 'sent %d, read %d', proxy.sent - before, read)
 
 
+@mark('ci')
+def an_add_warns_at_its_start_if_it_will_lack_scratch_space(bench):
+    """The file is sparse, and each of its bytes is a block."""
+    source = bench.directory / 'sparse'
+    with source.open('wb') as file:
+        file.truncate(shutil.disk_usage(bench.directory).total // 100 + 64 * MIB)
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        headers = [('Upload-Complete', '?0'), ('Upload-Blocks', 1 << 40)]
+        answer = daemon.api.request('POST', '/uploads?format=car', headers=headers)
+        expect('data directory' in answer.headers.get('upload-warning', ''), 'no warning in %s', answer.headers)
+        command = client.start('add', '--chunker', 'size-1', source)
+        warning = command.process.stderr.readline().decode()
+        command.process.kill()
+        command.process.communicate()
+        expect('set TMPDIR' in warning, 'the client does not warn: %s', warning)
+
+
 CHECKS = [
+    an_add_warns_at_its_start_if_it_will_lack_scratch_space,
     streams_spread_over_the_addresses_and_give_one_root,
     streams_continue_when_one_of_their_servers_is_lost,
     streams_leave_a_server_that_hangs,
