@@ -13,7 +13,6 @@ package enum APIPath {
     package static let readyz = "/readyz"
     package static let metrics = "/metrics"
     package static let ui = "/ui/"
-    package static let kuboAdd = "/api/v0/add"
 
     package static func peer(_ id: String) -> String { "\(peers)/\(id)" }
     package static let disks = "/disks"

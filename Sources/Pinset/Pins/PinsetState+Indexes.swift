@@ -35,8 +35,6 @@ extension PinsetState {
 
     package func index(ofLayout layout: UploadID) -> IndexRecord? { indexes[layout] }
 
-    package var unindexedLayoutCount: Int { unindexedLayouts.count }
-
     /// Layouts of pinned roots whose index is missing, has no intact replica or is unchecked,
     /// ascending. An unchecked index stays while it describes a shard that cannot be read.
     package func layoutsNeedingIndex(

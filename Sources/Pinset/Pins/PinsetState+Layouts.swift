@@ -27,14 +27,6 @@ extension PinsetState {
             in: layers(of: id), skipping: stacks[id]?.repeated ?? [:], from: number, limit: limit)
     }
 
-    /// The shards of a root, followed by those retained for unreachable CAR blocks; `nil` if the
-    /// root is not pinned.
-    package func allShards(ofRoot cid: CID) -> [ShardRecord]? {
-        var seen: Set<CID> = []
-        return root(cid)?.permanentLayouts.flatMap { shards(ofUpload: $0.upload) }
-            .filter { seen.insert($0.description.cid).inserted }
-    }
-
     /// Saves a new or changed pin, applies its policy to its shards and releases unneeded layouts.
     ///
     /// - Parameter verified: A layout whose shards have just been read or written.

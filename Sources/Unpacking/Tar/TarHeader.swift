@@ -16,7 +16,6 @@ struct TarHeader: Equatable, Sendable, Codable {
         static let prefix = 345..<500
         /// Of a GNU sparse file.
         static let extents = 386..<482
-        static let hasMoreExtents = 482
         static let realSize = 483..<495
     }
 
