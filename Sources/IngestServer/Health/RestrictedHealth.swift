@@ -57,7 +57,7 @@ struct RestrictedHealth {
         report.drafts = visible.drafts.counts
         report.capacity = observed.capacity
         report.summary = model.summary(of: issues)
-        if visible.quota?.isUsedUp == true {
+        if visible.quota?.isUsedUp == true || isDataDirectoryFull {
             report.summary?.uploads = .init("rejected", isCritical: true)
         }
         return report
@@ -153,12 +153,21 @@ struct RestrictedHealth {
                     ? "\(waysToFreeSpace), or ask an operator for more capacity"
                     : "tell an operator\(outage)")
         }
+        if isDataDirectoryFull {
+            add(
+                .noCapacity, "this server's data directory is full, so it rejects uploads",
+                remedy: "use another server, and tell an operator")
+        }
         if visible.quota?.isUsedUp == true {
             add(
                 .noCapacity, "uploads are rejected because the quota is used up",
                 remedy: "\(waysToFreeSpace), or ask an operator for a larger quota")
         }
         return issues
+    }
+
+    private var isDataDirectoryFull: Bool {
+        observed.capacity?.limit == CapacityDocument.Limit.dataDirectory.rawValue
     }
 
     private var waysToFreeSpace: String {

@@ -46,6 +46,7 @@ extension CapacityDocument {
         }
         var document = CapacityDocument(redundancy: redundancy, tiers: kept)
         document.isLimitedByQuota = true
+        document.lacksQuorum = lacksQuorum
         document.bytesIfEmpty = min(bytesIfEmpty, quota.quotaByteCount)
         return document
     }
