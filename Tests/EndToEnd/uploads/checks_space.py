@@ -18,7 +18,7 @@ AMOUNT = re.compile(r'\d+(\.\d+)? ?([KMGT]i?B|bytes)')
 def expect_no_space(added, what):
     expect(added.root is None, '%s was taken', what)
     expect(added.error.get('code') == 507, '%s: %s', what, added.error)
-    expect('X' not in added.error['message'], 'a placeholder in %s', added.error['message'])
+    expect(not re.search(r'\bX\b', added.error['message']), 'a placeholder in %s', added.error['message'])
 
 
 def expect_amounts(message):
