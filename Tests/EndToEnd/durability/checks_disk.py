@@ -507,6 +507,7 @@ def each_synchronisation_that_is_left_out_loses_something(bench):
     bench.note = '%d' % len(lies)
 
 
+@expects_errors(ANY_ERROR)
 @mark('full')
 def a_fault_of_the_disk_of_a_peer_that_gets_copies_loses_none_that_it_signed_for(bench):
     """The same for the other side: peer 1 gets a copy of every shard, and its disk fails in all ways."""
