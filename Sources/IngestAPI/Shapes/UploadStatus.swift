@@ -47,7 +47,9 @@ package struct UploadStatus: Equatable, Sendable, Codable {
         package var total: Int
 
         package init(step: String, done: Int, total: Int) {
-            (self.step, self.done, self.total) = (step, done, total)
+            self.step = step
+            self.done = done
+            self.total = total
         }
     }
 

@@ -16,12 +16,12 @@ struct CommitWatch: Sendable {
     /// Waits for a commit whose request has failed, as when it outlasts a timeout. The service
     /// continues it regardless.
     ///
-    /// - Returns: `false` if none was running, or if it has not advanced within `patience`.
-    func awaitEnd(patience: Duration) async throws -> Bool {
+    /// - Returns: `false` if none was running, or if it has not advanced within `timeout`.
+    func awaitEnd(timeout: Duration) async throws -> Bool {
         var last: (progress: UploadStatus.Commit, since: ContinuousClock.Instant)?
         while let progress = await poll() {
             if progress != last?.progress { last = (progress, .now) }
-            guard let last, last.since.duration(to: .now) < patience else { return false }
+            guard let last, last.since.duration(to: .now) < timeout else { return false }
             try await Task.sleep(for: .seconds(1))
         }
         return last != nil

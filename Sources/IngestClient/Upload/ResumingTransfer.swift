@@ -73,7 +73,7 @@ struct ResumingTransfer {
             } catch let error as ClientError {
                 wasTaken = false
                 if root != nil, error.isPassing,
-                    try await commit.awaitEnd(patience: retries.patience),
+                    try await commit.awaitEnd(timeout: retries.patience),
                     !exchange(&hasAwaitedCommit, with: true)
                 {
                     continue
