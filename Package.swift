@@ -15,7 +15,6 @@ let package = Package(
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
-        .package(url: "https://github.com/apple/swift-async-algorithms", from: "1.1.4"),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
@@ -61,6 +60,9 @@ let package = Package(
                 .product(name: "CoreMetrics", package: "swift-metrics"),
             ]),
         .target(
+            name: "SharedBuffers",
+            dependencies: ["PosixIO", .product(name: "NIOCore", package: "swift-nio")]),
+        .target(
             name: "Hashing", dependencies: ["AsyncSupport", "CSHA256", "Multiformats", "PosixIO"]),
         .target(
             name: "IngestAPI", dependencies: ["CShims", "Importer", "Multiformats", "ShardPlanner"]),
@@ -92,13 +94,14 @@ let package = Package(
             name: "ErasureCoding",
             dependencies: [
                 "Hashing", "Multiformats", "PosixIO", "ShardPlanner", "ShardStorage",
+                "SharedBuffers",
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
         .target(
             name: "ShardStorage",
             dependencies: [
                 "AsyncSupport", "Hashing", "Multiformats", "Pinset", "PosixIO", "ShardPlanner",
-                "Spill", "Zstandard",
+                "SharedBuffers", "Spill", "Zstandard",
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
         .target(
@@ -114,7 +117,7 @@ let package = Package(
             dependencies: [
                 "AsyncSupport", "DatasetIndex", "ErasureCoding", "Hashing", "Importer",
                 "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "ShardPlanner", "ShardStorage",
-                "Spill",
+                "SharedBuffers", "Spill",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -142,12 +145,13 @@ let package = Package(
         .target(
             name: "PeerTransport",
             dependencies: [
-                "CLibcrypto", "ClusterCore", "Multiformats", "PeerRuntime", "Pinset", "PosixIO",
-                "ShardPlanner", "ShardStorage",
-                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                "AsyncSupport", "CLibcrypto", "ClusterCore", "Multiformats", "PeerRuntime",
+                "Pinset", "PosixIO", "ShardPlanner", "ShardStorage", "SharedBuffers",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
+                .product(name: "NIOTLS", package: "swift-nio"),
             ]),
         .target(
             name: "EtcdSupervisor",
@@ -218,11 +222,10 @@ let package = Package(
             dependencies: [
                 "AsyncSupport", "CLibcrypto", "CZlib", "ClusterCore", "DatasetEditing",
                 "EditService", "ErasureCoding", "EtcdSupervisor", "Hashing", "ImportPipeline",
-                "ImportService",
-                "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "PeerTransport", "Pinset",
-                "PosixIO", "ReplicatedLog", "S3Protocol", "ShardPlanner", "ShardReading",
-                "ShardStorage", "Spill", "Telemetry", "Unpacking", "UploadService", "WebAssets",
-                .product(name: "AsyncAlgorithms", package: "swift-async-algorithms"),
+                "ImportService", "Importer", "IngestAPI", "Multiformats", "PeerRuntime",
+                "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog", "S3Protocol", "ShardPlanner",
+                "ShardReading", "ShardStorage", "SharedBuffers", "Spill", "Telemetry", "Unpacking",
+                "UploadService", "WebAssets",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
@@ -245,7 +248,7 @@ let package = Package(
                 "AsyncSupport", "Chunker", "DatasetEditing", "EditService", "ImportPipeline",
                 "Importer", "IngestAPI", "IngestServer", "Multiformats", "PathAttributes",
                 "PeerRuntime", "PeerTransport", "Pinset", "PosixIO", "S3Protocol", "ShardPlanner",
-                "ShardReading", "ShardStorage", "UploadService",
+                "ShardReading", "ShardStorage", "SharedBuffers", "UploadService",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
@@ -261,9 +264,9 @@ let package = Package(
         .target(
             name: "IngestClient",
             dependencies: [
-                "AsyncSupport", "CFileSystems", "DatasetIndex", "FileImport",
-                "Hashing", "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PosixIO",
-                "ShardPlanner", "Spill", "Unpacking",
+                "AsyncSupport", "CFileSystems", "DatasetIndex", "FileImport", "Hashing",
+                "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PosixIO",
+                "ShardPlanner", "SharedBuffers", "Spill", "Unpacking",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
@@ -324,8 +327,8 @@ let package = Package(
                 .product(name: "NIOCore", package: "swift-nio"),
             ], path: "Tests/FuzzTargets"),
         .target(
-            name: "VectorInputs", dependencies: ["Importer"], path: "Tests/VectorInputs",
-            exclude: ["Vectors"]),
+            name: "VectorInputs", dependencies: ["Importer", "Multiformats"],
+            path: "Tests/VectorInputs", exclude: ["Vectors"]),
         // These fixtures use `@testable import`, which only test targets can do in a release build.
         .testTarget(
             name: "LogTestSupport",
@@ -373,7 +376,7 @@ let package = Package(
         .testTarget(
             name: "ErasureCodingTests",
             dependencies: [
-                "ErasureCoding", "Multiformats", "PosixIO", "ShardPlanner",
+                "ErasureCoding", "Multiformats", "PosixIO", "ShardPlanner", "VectorInputs",
                 .product(name: "NIOCore", package: "swift-nio"),
             ], exclude: ["Vectors"]),
         .testTarget(
@@ -409,11 +412,15 @@ let package = Package(
             dependencies: [
                 "FileImport", "ImportPipeline", "Importer", "IngestAPI", "IngestClient",
                 "Multiformats", "PosixIO", "SeededRandom", "ShardPlanner", "Spill", "Unpacking",
-                "ingest-cli",
+                "VectorInputs", "ingest-cli",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ]),
         .testTarget(
-            name: "IngestClientTests", dependencies: ["AsyncSupport", "IngestAPI", "IngestClient"]),
+            name: "IngestClientTests",
+            dependencies: [
+                "AsyncSupport", "ImportPipeline", "IngestAPI", "IngestClient", "Multiformats",
+                "PosixIO",
+            ]),
         .testTarget(
             name: "IngestServerTests",
             dependencies: [
@@ -444,8 +451,7 @@ let package = Package(
         .testTarget(
             name: "PeerTransportTests",
             dependencies: [
-                "Multiformats", "PeerRuntime", "PeerTransport", "PosixIO",
-                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                "AsyncSupport", "Multiformats", "PeerRuntime", "PeerTransport", "PosixIO",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
@@ -491,7 +497,7 @@ let package = Package(
             name: "ShardStorageTests",
             dependencies: [
                 "AsyncSupport", "Multiformats", "Pinset", "PosixIO", "SeededRandom", "ShardPlanner",
-                "ShardStorage", "Spill", "StorageTestSupport",
+                "ShardStorage", "SharedBuffers", "Spill", "StorageTestSupport", "VectorInputs",
                 .product(name: "NIOCore", package: "swift-nio"),
             ], exclude: ["Vectors"]),
         .testTarget(name: "SpillTests", dependencies: ["SeededRandom", "Spill"]),

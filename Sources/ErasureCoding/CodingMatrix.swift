@@ -1,6 +1,7 @@
 import NIOCore
 import PosixIO
 import ShardStorage
+import SharedBuffers
 
 /// Computes some fragments of a shard from others, byte by byte over GF(256).
 package struct CodingMatrix: Sendable {

@@ -1,6 +1,7 @@
 import NIOCore
 import ShardPlanner
 import ShardStorage
+import SharedBuffers
 
 /// Computes one fragment from a sealed shard file. A data fragment reads only its own cells.
 package struct FragmentExtractor: Sendable {

@@ -1,6 +1,7 @@
 import NIOCore
 import ShardPlanner
 import ShardStorage
+import SharedBuffers
 
 extension FragmentLayout {
     /// Format version, k, m and fragment number in one byte each, then the row, little-endian.

@@ -2,6 +2,7 @@ import Hashing
 import NIOCore
 import ShardPlanner
 import ShardStorage
+import SharedBuffers
 
 /// Consecutive rows of a shard, as slices of the buffers that it was written in. Batches are
 /// independent, so they can be encoded concurrently.

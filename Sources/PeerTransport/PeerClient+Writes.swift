@@ -1,8 +1,6 @@
-import AsyncHTTPClient
 import NIOCore
 import PeerRuntime
 import Pinset
-import Synchronization
 
 extension PeerClient {
     /// The outcome of a request that must not take effect twice.
@@ -20,33 +18,18 @@ extension PeerClient {
     package func deliver(write message: ByteBuffer, minimumIndex: LogIndex, to peer: PeerRecord)
         async -> Delivery
     {
-        let body = RevocableBody(message)
+        let body = PieceQueue([message])
         do {
-            return .answered(
-                try await call(
-                    .write(minimumIndex: minimumIndex), on: peer,
-                    body: .stream(body, length: .known(Int64(message.readableBytes))),
-                    timeout: Self.writeTimeout, limit: 64 << 10))
+            let response = try await call(
+                .write(minimumIndex: minimumIndex), on: peer, timeout: Self.writeTimeout,
+                limit: 64 << 10
+            ) { $0.setBody(body, byteCount: message.readableBytes) }
+            return .answered(response)
         } catch {
             if case PeerError.refused = error { return .undelivered(error) }
-            return body.take() == nil ? .unknown(error) : .undelivered(error)
+            // No connection can take the message afterwards.
+            body.close()
+            return body.status.takenByteCount > 0 ? .unknown(error) : .undelivered(error)
         }
     }
-}
-
-/// A body that either the connection or its owner takes, so that the owner knows whether it was sent.
-private final class RevocableBody: AsyncSequence, Sendable {
-    struct AsyncIterator: AsyncIteratorProtocol {
-        let body: RevocableBody
-
-        func next() async -> ByteBuffer? { body.take() }
-    }
-
-    private let bytes: Mutex<ByteBuffer?>
-
-    init(_ bytes: ByteBuffer) { self.bytes = Mutex(bytes) }
-
-    func take() -> ByteBuffer? { bytes.withLock { exchange(&$0, with: nil) } }
-
-    func makeAsyncIterator() -> AsyncIterator { AsyncIterator(body: self) }
 }

@@ -1,4 +1,3 @@
-import AsyncHTTPClient
 import Glibc
 import Multiformats
 import NIOCore
@@ -27,15 +26,14 @@ struct SilentPeers {
 
     /// Whether a request timed out on an established connection.
     static func isStalledRequest(_ error: any Error) -> Bool {
-        [.readTimeout, .writeTimeout, .deadlineExceeded].contains(error as? HTTPClientError)
+        [.stalled, .responseTimeout].contains(error as? PeerCallError)
     }
 
     /// Whether an error is one of waiting in vain. A refusal to connect or a reset costs no time, and the
     /// process behind it may be back at once.
     static func isSilence(_ error: any Error) -> Bool {
         switch error {
-        case let error as HTTPClientError:
-            [.connectTimeout, .readTimeout, .writeTimeout, .tlsHandshakeTimeout].contains(error)
+        case PeerCallError.connectTimeout, PeerCallError.stalled: true
         case let error as IOError: [ETIMEDOUT, EHOSTUNREACH, ENETUNREACH].contains(error.errnoCode)
         default: false
         }

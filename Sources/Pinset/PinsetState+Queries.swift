@@ -46,9 +46,6 @@ extension PinsetState {
     /// An upload, open or ended and still remembered.
     package func upload(_ id: UploadID) -> UploadRecord? { uploads[id] }
 
-    /// All remembered uploads, by ID.
-    package var allUploads: [UploadRecord] { uploads.keys.sorted().compactMap { uploads[$0] } }
-
     /// Uploads that have not ended, by ID.
     package var allOpenUploads: [UploadRecord] {
         openUploads.sorted().compactMap { uploads[$0] }

@@ -1,7 +1,8 @@
 import Multiformats
-import Pinset
 import ShardPlanner
 import Testing
+
+@testable import Pinset
 
 struct RepairWorkflowTests {
     private static let conversions: [[String?]] = [[nil, "2+1"], ["2+1", nil], ["2+1", "3+1"]]
@@ -27,7 +28,7 @@ struct RepairWorkflowTests {
         #expect(cluster.actions.isEmpty)
         try cluster.run(seconds: 30)
         #expect(cluster.holders(of: shard) == cluster.peers)
-        #expect(cluster.state.allUploads.last?.ending == .copied)
+        #expect(cluster.state.uploads.keys.max().flatMap(cluster.state.upload)?.ending == .copied)
         try cluster.apply(.setPeerStatus(lost, .up))
         try cluster.run(seconds: 20)
         #expect(cluster.holders(of: shard).count == 2)

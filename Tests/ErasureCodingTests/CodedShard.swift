@@ -3,6 +3,7 @@ import Multiformats
 import NIOCore
 import PosixIO
 import ShardPlanner
+import VectorInputs
 
 /// A shard file with one block, and its fragment files from the production encoder.
 struct CodedShard {

@@ -2,6 +2,7 @@ import Multiformats
 import PosixIO
 import Spill
 import Testing
+import VectorInputs
 
 @testable import FileImport
 @testable import IngestClient

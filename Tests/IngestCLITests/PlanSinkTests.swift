@@ -5,6 +5,7 @@ import PosixIO
 import ShardPlanner
 import Spill
 import Testing
+import VectorInputs
 
 @testable import FileImport
 @testable import ingest_cli

@@ -1,6 +1,7 @@
 import Multiformats
 import SeededRandom
 import Testing
+import VectorInputs
 
 /// The ways a CAR can be wrong, each with its own error, place and advice.
 struct CARErrorTests {

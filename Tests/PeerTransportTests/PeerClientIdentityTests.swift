@@ -40,6 +40,7 @@ struct PeerClientIdentityTests {
         let error = await #expect(throws: PeerError.self) {
             try await client.saveState(of: replaced, at: address, to: path)
         }
+        try FileManager.default.removeItem(atPath: path)
         #expect(error?.description.contains("now belongs to peer \(server.peer)") == true)
     }
 }

@@ -1,4 +1,3 @@
-import AsyncHTTPClient
 import Glibc
 import Multiformats
 import NIOCore
@@ -36,8 +35,8 @@ struct SilentPeersTests {
     }
 
     @Test func waitingInVainIsSilence() {
-        #expect(SilentPeers.isSilence(HTTPClientError.connectTimeout))
+        #expect(SilentPeers.isSilence(PeerCallError.connectTimeout))
         #expect(SilentPeers.isSilence(IOError(errnoCode: ETIMEDOUT, reason: "read")))
-        #expect(!SilentPeers.isSilence(HTTPClientError.remoteConnectionClosed))
+        #expect(!SilentPeers.isSilence(PeerCallError.closed))
     }
 }

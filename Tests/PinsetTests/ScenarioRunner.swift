@@ -329,3 +329,8 @@ private struct Words {
         }
     }
 }
+
+extension PinsetState {
+    /// All remembered uploads, by ID.
+    var allUploads: [UploadRecord] { uploads.keys.sorted().compactMap { uploads[$0] } }
+}

@@ -4,6 +4,7 @@ import Pinset
 import PosixIO
 import SeededRandom
 import ShardPlanner
+import SharedBuffers
 import Testing
 
 @testable import ShardStorage

@@ -4,6 +4,7 @@ import Pinset
 import PosixIO
 import ShardPlanner
 import Testing
+import VectorInputs
 
 @testable import ShardStorage
 @testable import StorageTestSupport

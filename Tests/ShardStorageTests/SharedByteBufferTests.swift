@@ -1,6 +1,7 @@
 import NIOCore
 import PosixIO
 import ShardStorage
+import SharedBuffers
 import Testing
 
 struct SharedByteBufferTests {

@@ -19,12 +19,11 @@ package enum PeerProbe: Equatable, Sendable {
         if case .unreachable(let cause) = self { cause } else { nil }
     }
 
-    /// The HTTP client describes the common causes in its own jargon.
+    /// Shortens the common causes.
     static func cause(of error: any Error) -> String {
         guard case PeerError.unreachable(_, let cause) = error else { return "\(error)" }
         let plain = [
-            ("Connection refused", refusedCause), ("Timeout", timeoutCause),
-            ("deadlineExceeded", timeoutCause),
+            ("Connection refused", refusedCause), ("timed out", timeoutCause),
             ("sslError", "the TLS handshake failed, so it may use another cluster secret"),
         ]
         return plain.first { cause.contains($0.0) }?.1 ?? cause

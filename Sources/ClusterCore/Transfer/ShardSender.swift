@@ -101,8 +101,7 @@ struct ShardSender: Sendable {
                 transfer, body: ShardPieces(shard: file, workers: workers), isHashed: false,
                 to: send.target.peer)
         case .memory(let file):
-            let body = PieceQueue()
-            body.push(ShardStream.pieces(of: file.payload), isLast: true)
+            let body = PieceQueue(ShardStream.pieces(of: file.payload))
             return try await transmit(transfer, body: body, to: send.target.peer)
         }
     }

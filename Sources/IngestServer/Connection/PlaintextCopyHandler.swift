@@ -1,6 +1,6 @@
 import NIOCore
 import NIOHTTPTypes
-import ShardStorage
+import SharedBuffers
 
 /// Moves the large parts of a request body from NIOSSL's plaintext buffer into pooled memory.
 ///

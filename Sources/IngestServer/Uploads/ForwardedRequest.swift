@@ -1,5 +1,3 @@
-import AsyncAlgorithms
-import AsyncHTTPClient
 import HTTPTypes
 import Hummingbird
 import Multiformats
@@ -48,20 +46,18 @@ struct ForwardedRequest {
 
     /// Sends it, and gives what comes back.
     func send(to peer: PeerRecord, by client: PeerClient) async throws -> Response {
-        var outgoing = HTTPClientRequest(url: "")
-        outgoing.method = NIOHTTP1.HTTPMethod(rawValue: request.method.rawValue)
+        var headers = HTTPHeaders()
         for field in request.headers where !Self.ownFields.contains(field.name.canonicalName) {
-            outgoing.headers.add(name: field.name.rawName, value: field.value)
+            headers.add(name: field.name.rawName, value: field.value)
         }
         // The other peer does not see the token, so it cannot derive the ID from an Idempotency-Key.
-        outgoing.headers.replaceOrAdd(name: HTTPField.Name.uploadID.rawName, value: "\(upload)")
+        headers.replaceOrAdd(name: HTTPField.Name.uploadID.rawName, value: "\(upload)")
         let actor = AuditActor.current.first ?? AuditActor()
-        outgoing.headers.replaceOrAdd(
-            name: Self.actorField.rawName, value: Hexadecimal.text(actor.encoded))
+        headers.replaceOrAdd(name: Self.actorField.rawName, value: Hexadecimal.text(actor.encoded))
         if let lease = try await checkIsNotLate() {
-            outgoing.headers.add(name: Self.leaseField.rawName, value: lease.text)
+            headers.add(name: Self.leaseField.rawName, value: lease.text)
         }
-        let answer = try await forward(outgoing, to: peer, by: client)
+        let answer = try await forward(headers, to: peer, by: client)
         var response = Response(
             status: .init(code: answer.status), body: ResponseBody(byteBuffer: answer.body))
         for (name, value) in answer.headers where !Self.ownFields.contains(name.lowercased()) {
@@ -83,51 +79,49 @@ struct ForwardedRequest {
         return lease
     }
 
-    private typealias Pieces = AsyncThrowingChannel<ByteBuffer, any Error>
-
-    /// The client asks for a body in a task of its own, which it leaves where it is when the request
-    /// fails; whoever waits for a piece of the connection then would still do so when the connection
-    /// goes on with the next request. So the body is read here, and no longer than this takes.
-    private func forward(
-        _ outgoing: HTTPClientRequest, to peer: PeerRecord, by client: PeerClient
-    ) async throws -> PeerClient.Answer {
+    /// Reads the body no longer than the call takes, because the connection then continues with its
+    /// next request.
+    private func forward(_ headers: HTTPHeaders, to peer: PeerRecord, by client: PeerClient)
+        async throws -> PeerResponse
+    {
+        let method = NIOHTTP1.HTTPMethod(rawValue: request.method.rawValue)
         let path = Self.prefix + (request.head.path ?? "")
         guard request.method == .patch || request.method == .post else {
-            return try await client.forward(outgoing, path: path, to: peer)
+            return try await client.forward(method, path, headers: headers, body: nil, to: peer)
         }
         context.acceptBody()
         let isWithoutBody = request.headers[.transferEncoding] == nil
         let length =
-            request.headers[.contentLength].flatMap { Int64($0) } ?? (isWithoutBody ? 0 : nil)
-        let pieces = Pieces()
-        var outgoing = outgoing
-        outgoing.body = .stream(pieces, length: length.map { .known($0) } ?? .unknown)
-        return try await withThrowingTaskGroup(of: Void.self) { [outgoing] group in
+            request.headers[.contentLength].flatMap { Int($0) } ?? (isWithoutBody ? 0 : nil)
+        let pieces = PieceQueue()
+        return try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { await readBody(into: pieces, byteCount: length) }
             defer {
                 group.cancelAll()
-                pieces.finish()
+                pieces.close()
             }
-            return try await client.forward(outgoing, path: path, to: peer)
+            return try await client.forward(
+                method, path, headers: headers, body: (pieces, length), to: peer)
         }
     }
 
     /// A body that was cut fails; as a body alone, it would only be shorter.
-    private func readBody(into pieces: Pieces, byteCount: Int64?) async {
+    private func readBody(into pieces: PieceQueue, byteCount: Int?) async {
         do {
-            var readByteCount: Int64 = 0
+            var readByteCount = 0
             for try await piece in request.body {
-                readByteCount += Int64(piece.readableBytes)
+                readByteCount += piece.readableBytes
                 // The request takes effect with its last byte.
                 if readByteCount == byteCount { try await checkIsNotLate() }
-                await pieces.send(piece)
+                pieces.push([piece])
+                try await pieces.waitForSpace()
             }
             if byteCount == nil { try await checkIsNotLate() }
             guard !Task.isCancelled, let trailers = await context.trailers() else {
                 throw ChannelError.inputClosed
             }
             try Safeguard.check(trailers: trailers)
-            pieces.finish()
+            pieces.push([], isLast: true)
         } catch {
             pieces.fail(error)
         }

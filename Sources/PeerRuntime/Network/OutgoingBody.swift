@@ -3,6 +3,8 @@ import NIOCore
 /// A failure to produce a request body, which is no fault of the receiver.
 package struct OutgoingBodyError: Error {
     package let cause: any Error
+
+    package init(cause: any Error) { self.cause = cause }
 }
 
 /// Wraps the errors of a request body, to distinguish them from those of the receiver.

@@ -29,19 +29,8 @@ extension PinsetState {
         hasContent(of: id) || openUploads.contains(id) && uploads[id]?.options.purpose == .content
     }
 
-    /// The shards that are readable and have no corrupt file. An upload stores the blocks of the
-    /// others again.
-    ///
-    /// - Parameter offline: Defaults to `downPeers`.
-    package func reusableShardNumbers(
-        ofLayout layout: UploadID, offline: Set<PeerID>? = nil
-    ) -> [Int] {
-        let offline = offline ?? downPeers
-        let all = shards(ofUpload: layout)
-        return all.indices.filter { isReusable(all[$0], offline: offline) }
-    }
-
-    func isReusable(_ shard: ShardRecord, offline: Set<PeerID>) -> Bool {
+    /// Whether a shard is readable and has no corrupt file. Otherwise an upload stores its blocks again.
+    package func isReusable(_ shard: ShardRecord, offline: Set<PeerID>) -> Bool {
         strength(of: shard, offline: offline) > 0
             && files(of: shard).allSatisfy { $0.copies.allSatisfy(\.isGood) }
     }

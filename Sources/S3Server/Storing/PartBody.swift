@@ -2,6 +2,7 @@ import ImportPipeline
 import NIOCore
 import PosixIO
 import ShardStorage
+import SharedBuffers
 
 /// Collects the body of a part in pooled buffers, which its import releases one by one.
 struct PartBody {

@@ -7,6 +7,7 @@ import Pinset
 import PosixIO
 import ShardPlanner
 import ShardStorage
+import SharedBuffers
 import Spill
 
 /// An index that this peer has computed from the shards, or has copied.

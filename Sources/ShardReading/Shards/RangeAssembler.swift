@@ -3,6 +3,7 @@ import NIOCore
 import PosixIO
 import ShardPlanner
 import ShardStorage
+import SharedBuffers
 
 /// Turns the bytes that were read from replicas and fragments into ranges of their shards.
 struct RangeAssembler: Sendable {

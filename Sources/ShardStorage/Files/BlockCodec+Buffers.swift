@@ -1,4 +1,5 @@
 import NIOCore
+import SharedBuffers
 
 extension BlockCodec {
     private static let smallestPooledByteCount = 64 << 10

@@ -1,4 +1,5 @@
 import PosixIO
+import SharedBuffers
 
 import struct NIOCore.ByteBuffer
 

@@ -157,8 +157,9 @@ final class SimulatedUploads: Adapter {
         options.sources = predecessor.map { [$0] } ?? []
         var reusable = BlockIndex()
         if isUpgraded, let root = request.base, let layout = peer.state.root(root)?.upload {
-            let shards = peer.state.shardCIDs(ofUpload: layout)
-            let usable = peer.state.reusableShardNumbers(ofLayout: layout).map { shards[$0] }
+            let usable = peer.state.shards(ofUpload: layout).filter {
+                peer.state.isReusable($0, offline: peer.state.downPeers)
+            }.map(\.description.cid)
             options.base = layout
             for layer in peer.state.layers(of: layout) {
                 try await attempt {

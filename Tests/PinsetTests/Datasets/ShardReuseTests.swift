@@ -46,7 +46,9 @@ struct ShardReuseTests {
         let base = try cluster.add("v1", ["s", "lost"])
         try cluster.add("other", ["foreign"])
         try cluster.corrupt(cluster.record("lost"))
-        #expect(cluster.state.reusableShardNumbers(ofLayout: base) == [0])
+        let state = cluster.state
+        let shards = state.shards(ofUpload: base)
+        #expect(shards.map { state.isReusable($0, offline: []) } == [true, false])
         let id = try cluster.open(base: base)
         for name in ["lost", "foreign"] {
             #expect(throws: Refusal.shardNotReusable(Names.cid(name))) {
