@@ -36,6 +36,14 @@ struct DiskJournalTests {
         return ShardCopyID(shard: staged.cid, generation: 0)
     }
 
+    @Test func theJournalOfASmallDiskStaysSmall() throws {
+        journal.limitGrowth(forCapacity: 32 << 20)
+        let contents = [UInt8](repeating: 1, count: 100_000)
+        for number in 0..<20 { try journal.save(contents, as: path("\(number)")) }
+        #expect(try FileSystem.loadStatus(journalPath)?.byteCount == 512 << 10)
+        for number in 0..<20 { #expect(try replayed("\(number)") == contents) }
+    }
+
     @Test func anEntryHasTheDocumentedLayout() {
         let bytes = JournalEntry(name: "roots/a", contents: [7, 8]).encoded(epoch: 0x0102)
         let numbers: [UInt8] = [1, 1, 2, 1, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 2, 0, 0, 0]

@@ -106,6 +106,12 @@ package struct CapacityGauge: Sendable {
 
     /// - Parameter ownByteCount: What shards that wait here for other peers, and SQLite's log, may still take.
     func capacityByteCount(in space: Space, beside room: Room, taking ownByteCount: Int) -> Int {
+        let physical = physicalByteCount(in: space, beside: room, taking: ownByteCount)
+        return min(limitByteCount ?? physical, physical)
+    }
+
+    /// The capacity without the operator's limit.
+    func physicalByteCount(in space: Space, beside room: Room, taking ownByteCount: Int) -> Int {
         let stored = room.usedByteCount + room.writtenByteCount
         func total(keeping kept: Int) -> Int {
             stored + (space.freeByteCount - kept) / space.holderCount - ownByteCount
@@ -114,9 +120,8 @@ package struct CapacityGauge: Sendable {
         // The reserve for removals is part of the headroom, unless that is too small for it.
         let shared = min(total(keeping: keptByteCount), SpaceReserve.capacity(within: usable))
         // Should something else take that room, there is what is kept free.
-        var physical = max(0, min(usable, shared + room.returningByteCount))
-        if space.freeInodeCount == 0 { physical = min(physical, stored) }
-        return min(limitByteCount ?? physical, physical)
+        let physical = max(0, min(usable, shared + room.returningByteCount))
+        return space.freeInodeCount == 0 ? min(physical, stored) : physical
     }
 
     /// Disk space of the shards in staging.

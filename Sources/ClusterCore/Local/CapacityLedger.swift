@@ -146,6 +146,10 @@ package final class CapacityLedger: Sendable {
                 taking: spool.waitingByteCount(beside: written) + missingLogByteCount())
             // Otherwise that was the file system below the mount point.
             try reconciler.watch.check()
+            if reconciler.isDisk {
+                store.journal.limitGrowth(
+                    forCapacity: capacity.physicalByteCount(in: space, beside: room, taking: 0))
+            }
             let spooled = spool.names.reduce(0) { $0 + written[$1, default: 0] }
             let limits = Limits(
                 spoolByteCount: max(0, space.spoolByteCount(beside: room) + spooled),

@@ -61,6 +61,11 @@ package final class DiskJournal: Sendable {
     /// Adds no more entries, even after `enable`. It does not block.
     package func disable() { state.withLock { $0.mode = .disabled } }
 
+    /// Keeps the file small beside the space that uploads were promised. It does not block.
+    package func limitGrowth(forCapacity byteCount: Int) {
+        file.growthLimit.store(byteCount / 64, ordering: .relaxed)
+    }
+
     /// Whether the ordinary files are durable without the journal. It does not block.
     package var isEmpty: Bool { state.withLock { $0.names.isEmpty } }
 

@@ -28,6 +28,8 @@ final class JournalFile: Sendable {
     /// Never held across I/O.
     private let state = Monitor(State())
     private let appending = Mutex(())
+    /// The file does not grow beyond this.
+    let growthLimit = Atomic(JournalFile.byteLimit)
 
     /// Opens the file if it exists, and makes durable what a killed process has left in it.
     init(_ path: String) throws {
@@ -132,13 +134,15 @@ final class JournalFile: Sendable {
         let (known, byteCount) = state.withLock { ($0.file, $0.byteCount) }
         if needed <= byteCount { return known }
         let directory = FileSystem.directory(of: path)
-        guard try FileSystem.loadSpace(directory).freeByteCount >= Self.freeByteCount else {
-            return nil
-        }
+        let limit = min(
+            Self.byteLimit, max(Self.firstByteCount, growthLimit.load(ordering: .relaxed)))
+        guard needed <= limit,
+            try FileSystem.loadSpace(directory).freeByteCount >= Self.freeByteCount
+        else { return nil }
         let file = try known ?? FileDescriptor(path, for: .createOrUpdate)
         if known == nil { try FileSystem.synchronizeDirectory(directory) }
         state.withLock { $0.file = file }
-        let grown = min(Self.byteLimit, max(Self.firstByteCount, 2 * needed))
+        let grown = min(limit, max(Self.firstByteCount, 2 * needed))
         try file.writeAll([UInt8](repeating: 0, count: grown - needed), at: needed)
         state.withLock { $0.byteCount = grown }
         return file

@@ -20,8 +20,6 @@ from uploads.checks_resume import Resumable
 
 # Shards shrink to this size as the disks fill.
 SHARD_BYTES = 5 * MIB
-# What the journal of a disk reaches with these uploads.
-JOURNAL_BYTES = 4 * MIB
 SETTINGS = {'INGESTD_STORAGE_HEADROOM': '32MiB', 'INGESTD_TIMERS_CAPACITY': '200ms'}
 LIMITS = 'spool', 'shared', 'no inodes', 'few inodes', 'overfull', 'unequal', 'servers'
 KINDS = 'pipe', 'length', 'streams'
@@ -138,10 +136,6 @@ def fill(bench, seed):
         client = Client(site, daemon.api)
         promised = fitting(client)
         error = max(promised // 20, SHARD_BYTES)
-        if limit == 'shared':
-            # Only this file system is large enough for journals to grow, which the figure does not foresee.
-            raw = sum(disk['capacity_bytes'] for disk in daemon.listed_disks().values())
-            error += len(daemon.disks) * JOURNAL_BYTES * promised // raw
         expect(promised > 2 * error, 'only %d bytes fit', promised)
         weights = [generator.uniform(1, 5) for _ in range(generator.randint(1, 6))]
         sizes = [int((promised - error) * weight / sum(weights)) for weight in weights]
@@ -160,7 +154,7 @@ def fill(bench, seed):
 
 @mark('full', reduced=True)
 def what_capacity_reports_can_be_stored(bench):
-    """Within 5 % or one shard, apart from the journals. The reduced form has one seed for each limit."""
+    """Within 5 % or one shard. The reduced form has one seed for each limit."""
     first = bench.options.seed
     for seed in range(first, first + bench.scaled(50, reduced=len(LIMITS))):
         try:
