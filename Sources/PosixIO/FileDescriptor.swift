@@ -257,8 +257,29 @@ extension FileDescriptor {
         _ bytes: UnsafeRawBufferPointer, at offset: Int, file: DebugText = #fileID,
         line: DebugNumber = #line
     ) throws(IOError) {
-        try write(bytes, at: offset, file: file, line: line) { rest, done in
-            pwrite(number, rest.baseAddress, rest.count, offset + done)
+        try write(byteCount: bytes.count, at: offset, file: file, line: line) { range in
+            let rest = UnsafeRawBufferPointer(rebasing: bytes[range])
+            return pwrite(number, rest.baseAddress, rest.count, offset + range.lowerBound)
+        }
+    }
+
+    /// Writes consecutive runs with one system call, so that a hard disk gets them together.
+    package func writeAll(
+        runs: [UnsafeRawBufferPointer], at offset: Int, file: DebugText = #fileID,
+        line: DebugNumber = #line
+    ) throws(IOError) {
+        let byteCount = runs.reduce(0) { $0 + $1.count }
+        try write(byteCount: byteCount, at: offset, file: file, line: line) { range in
+            var end = 0
+            let vectors = runs.compactMap { run -> iovec? in
+                let start = end
+                end += run.count
+                let part = range.clamped(to: start..<end)
+                guard !part.isEmpty, let base = run.baseAddress else { return nil }
+                let first = UnsafeMutableRawPointer(mutating: base + (part.lowerBound - start))
+                return iovec(iov_base: first, iov_len: part.count)
+            }
+            return pwritev(number, vectors, Int32(vectors.count), offset + range.lowerBound)
         }
     }
 
@@ -267,8 +288,9 @@ extension FileDescriptor {
     package func writeAll(
         _ bytes: UnsafeRawBufferPointer, file: DebugText = #fileID, line: DebugNumber = #line
     ) throws(IOError) {
-        try write(bytes, at: nil, file: file, line: line) { rest, _ in
-            Glibc.write(number, rest.baseAddress, rest.count)
+        try write(byteCount: bytes.count, at: nil, file: file, line: line) { range in
+            let rest = UnsafeRawBufferPointer(rebasing: bytes[range])
+            return Glibc.write(number, rest.baseAddress, rest.count)
         }
     }
 
@@ -287,20 +309,21 @@ extension FileDescriptor {
         if let failure { throw failure }
     }
 
-    /// - Parameter offset: `nil` for the end of the file.
+    /// - Parameters:
+    ///   - offset: `nil` for the end of the file.
+    ///   - call: Writes a range of the bytes.
     private func write(
-        _ bytes: UnsafeRawBufferPointer, at offset: Int?, file: DebugText, line: DebugNumber,
-        _ call: (UnsafeRawBufferPointer, Int) -> Int
+        byteCount: Int, at offset: Int?, file: DebugText, line: DebugNumber,
+        _ call: (Range<Int>) -> Int
     ) throws(IOError) {
         var done = 0
-        while done < bytes.count {
-            let granted = DiskSeam.granted(bytes.count - done, path)
-            let rest = UnsafeRawBufferPointer(rebasing: bytes[done..<done + granted])
-            let start = (offset ?? Int.max - bytes.count) + done
+        while done < byteCount {
+            let granted = DiskSeam.granted(byteCount - done, path)
+            let start = (offset ?? Int.max - byteCount) + done
             let count = try DiskSeam.perform(
                 .write, path, number: number, range: start..<start + granted, file: file, line: line
             ) { () throws(IOError) in
-                fallingBackToPageCache { call(rest, done) }
+                fallingBackToPageCache { call(done..<done + granted) }
             }
             if count > 0 {
                 done += count

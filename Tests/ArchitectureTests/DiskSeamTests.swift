@@ -7,8 +7,9 @@ struct DiskSeamTests {
     private static let reasons: [String: [String]] = [
         "inside of a change that passes the seam": [
             "PosixIO/FileDescriptor.swift: repeatingInterrupted { Glibc.open(path, flags | O_CLOEXEC, permissions) }",
-            "PosixIO/FileDescriptor.swift: pwrite(number, rest.baseAddress, rest.count, offset + done)",
-            "PosixIO/FileDescriptor.swift: Glibc.write(number, rest.baseAddress, rest.count)",
+            "PosixIO/FileDescriptor.swift: return pwrite(number, rest.baseAddress, rest.count, offset + range.lowerBound)",
+            "PosixIO/FileDescriptor.swift: return pwritev(number, vectors, Int32(vectors.count), offset + range.lowerBound)",
+            "PosixIO/FileDescriptor.swift: return Glibc.write(number, rest.baseAddress, rest.count)",
             "PosixIO/FileDescriptor.swift: guard timedSync({ fdatasync(number) }) == 0 else {",
             "PosixIO/FileDescriptor.swift: guard timedSync({ fsync(number) }) == 0 else {",
             "PosixIO/FileDescriptor.swift: guard repeatingInterrupted({ ftruncate(number, byteCount) }) == 0 else {",

@@ -20,13 +20,25 @@ package struct SegmentPool: Sendable {
     package static let segmentByteCount = (2 << 20) + 2 * SegmentWriter.alignment
 
     let spares: Quota
-    /// Full segments of spools that stay in memory.
+    /// Full segments that stay in memory: those of spools, and those that wait to be written together.
     let buffered: Quota
+    /// The segments that one write may take.
+    private(set) var segmentsPerWrite = 1
 
     /// - Parameter spareCount: Segments beyond the one that each writer owns. Spools get as many.
     package init(spareCount: Int) { (spares, buffered) = (Quota(spareCount), Quota(spareCount)) }
 
     func acquireSpare() -> Spare? { spares.acquire() ? Spare(of: spares) : nil }
+
+    func acquireBuffered() -> Spare? { buffered.acquire() ? Spare(of: buffered) : nil }
+
+    /// The same pool for the files of a hard disk, which seeks whenever another file is written. A seek
+    /// takes a third of the time of one segment's transfer.
+    var forHardDisk: SegmentPool {
+        var pool = self
+        pool.segmentsPerWrite = 4
+        return pool
+    }
 
     func makeSegment() -> AlignedBuffer { .pooled(byteCount: Self.segmentByteCount) }
 }

@@ -1,4 +1,5 @@
 import PosixIO
+import SharedBuffers
 
 import struct NIOCore.ByteBuffer
 
@@ -16,6 +17,8 @@ final class SegmentWriter {
         let segment: AlignedBuffer
         let offset: Int
         let byteCount: Int
+        /// Released when the part has been written.
+        var spare: SegmentPool.Spare?
     }
     /// Alignment of addresses, lengths and offsets that direct I/O asks for.
     static let alignment = 4096
@@ -34,6 +37,8 @@ final class SegmentWriter {
     private var destination: BufferedFile.Destination?
     /// Each has a unit of `pool.buffered`.
     private var buffered: [Part] = []
+    /// Consecutive parts that wait for the rest of their write.
+    private var gathered: [Part] = []
     let pool: SegmentPool
     private let workers: WorkerPool
     /// The open segment. Once it is handed to a worker it is shared and never written to again.
@@ -126,6 +131,7 @@ final class SegmentWriter {
     /// Starts making all whole units of the alignment durable. Appending may continue meanwhile.
     func flush() async throws -> ShardFlush {
         let rest = try await startNewSegment()
+        writeGathered()
         try await flushing?.value
         let writes = exchange(&inFlight, with: [])
         let synced = Task { [file = openFile, workers] in
@@ -194,6 +200,7 @@ final class SegmentWriter {
         let rest = unalignedRest
 
         try await writeCurrent()
+        writeGathered()
         try await tap?.finish(header: header)
         try await settleAll()
         let file = openFile
@@ -230,6 +237,7 @@ final class SegmentWriter {
     /// Waits until no worker uses the file any more.
     func abandon() async {
         tap?.cancel()
+        gathered = []
         // The file is about to be removed; whether its last writes failed does not matter.
         for write in inFlight { try? await write.value() }
         inFlight = []
@@ -252,12 +260,15 @@ final class SegmentWriter {
     /// Hands the whole units of the open segment to a worker. `current` must be replaced before more is appended.
     private func writeCurrent(holding spare: SegmentPool.Spare? = nil) async throws {
         guard filledByteCount > 0 else { return }
-        let part = Part(segment: current, offset: writtenByteCount, byteCount: filledByteCount)
+        var part = Part(segment: current, offset: writtenByteCount, byteCount: filledByteCount)
         if mayBufferSegment, pool.buffered.acquire() {
             buffered.append(part)
         } else {
             try await createFileIfNeeded()
-            startWriting(part, holding: spare)
+            let permit = gathered.count + 1 < pool.segmentsPerWrite ? pool.acquireBuffered() : nil
+            part.spare = permit ?? spare
+            gather(part)
+            if permit == nil { writeGathered() }
         }
         writtenByteCount += exchange(&filledByteCount, with: 0)
         try await tap?.append(Self.contents(of: part.segment, byteCount: part.byteCount))
@@ -273,24 +284,33 @@ final class SegmentWriter {
         guard let create = destination?.create else { return }
         file = try await workers.run(create)
         destination = nil
-        for part in buffered { startWriting(part) }
+        buffered.forEach(gather)
         try await settleAll()
         pool.buffered.release(exchange(&buffered, with: []).count)
     }
 
-    private func startWriting(_ part: Part, holding spare: SegmentPool.Spare? = nil) {
+    private func gather(_ part: Part) {
         if part.offset == 0 && part.byteCount >= Self.alignment {
             let copy = AlignedBuffer(byteCount: Self.alignment)
             copy.base.copyMemory(from: part.segment.base, byteCount: Self.alignment)
             head = copy
         }
-        let wholeByteCount = part.byteCount / Self.alignment * Self.alignment
-        let preallocation = nextPreallocation(upTo: part.offset + part.byteCount)
+        gathered.append(part)
+    }
+
+    /// Only the last part of a file has bytes after its whole units.
+    private func writeGathered() {
+        let parts = exchange(&gathered, with: [])
+        guard let first = parts.first, let last = parts.last else { return }
+        let preallocation = nextPreallocation(upTo: last.offset + last.byteCount)
         let completion = workers.start { [file = openFile] in
-            defer { spare?.release() }
+            defer { for part in parts { part.spare?.release() } }
             if let preallocation { try file.preallocate(preallocation) }
-            let bytes = UnsafeRawBufferPointer(start: part.segment.base, count: wholeByteCount)
-            try file.writeAll(bytes, at: part.offset)
+            let runs = parts.map {
+                UnsafeRawBufferPointer(
+                    start: $0.segment.base, count: $0.byteCount / Self.alignment * Self.alignment)
+            }
+            try file.writeAll(runs: runs, at: first.offset)
         }
         inFlight.append(completion)
     }
@@ -317,6 +337,7 @@ final class SegmentWriter {
     }
 
     private func settleAll() async throws {
+        writeGathered()
         // Linux reports a write-back error to one fsync only, so a failed flush must fail the file.
         try await flushing?.value
         while !inFlight.isEmpty { try await inFlight.removeFirst().value() }

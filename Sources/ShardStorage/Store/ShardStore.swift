@@ -20,7 +20,7 @@ package final class ShardStore: Sendable {
     /// Whether the files are on a disk that may be unmounted or hang, not in the data directory.
     let isDisk: Bool
     /// `nil` for the data directory, whatever its device.
-    let hardDisk: HardDisk?
+    let hardDisk: SeekingDisk?
     let limits: ShardStoreLimits
     let state = ShardStoreLock()
     /// Orders the workers that change or test the names of one shard's files.
@@ -67,11 +67,11 @@ package final class ShardStore: Sendable {
         directory = root + "/shards"
         self.catalogueDirectory = catalogueDirectory
         self.isDisk = isDisk
-        hardDisk = isDisk ? try HardDisk(holding: root) : nil
+        hardDisk = isDisk ? try HardDisk(holding: root).map(SeekingDisk.init) : nil
         self.limits = limits
         staging = try StagingArea(
-            dataDirectory: root, pool: pool, workers: workers, scratch: scratch,
-            createsParents: !isDisk)
+            dataDirectory: root, pool: hardDisk == nil ? pool : pool.forHardDisk, workers: workers,
+            scratch: scratch, createsParents: !isDisk)
         try FileSystem.takeOverDirectory(directory, createsParents: false)
         journal = try DiskJournal(in: root)
         try FileSystem.makeDirectory(catalogueDirectory)
