@@ -4,7 +4,7 @@ import PosixIO
 
 /// Imports the input without sending it.
 package struct LocalImport {
-    /// The reads of a large file that overlap on a slow file system.
+    /// The reads of a large file that overlap on a slow file system, with a content-defined chunker.
     private static let readCount = 16
 
     let input: AddInput
@@ -163,7 +163,7 @@ package struct LocalImport {
             for range in Self.runs(of: status, from: start) {
                 try await append(status.read(range, of: file))
             }
-        } else if let readers {
+        } else if let readers, !pipeline.readsOnWorkers {
             var reads: [Completion<[UInt8]>] = []
             for range in Self.runs(of: status, from: start) {
                 if reads.count == Self.readCount { try await append(reads.removeFirst().value()) }
@@ -171,8 +171,9 @@ package struct LocalImport {
             }
             for read in reads { try await append(read.value()) }
         } else {
-            try await pipeline.appendContents(of: file, from: start, byteCount: status.byteCount) {
-                [meter] readByteCount in
+            try await pipeline.appendContents(
+                of: file, from: start, byteCount: status.byteCount, readers: readers
+            ) { [meter] readByteCount in
                 try status.checkUnchanged(file)
                 meter.add(readByteCount)
             }

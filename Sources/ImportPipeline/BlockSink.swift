@@ -1,5 +1,6 @@
 import Importer
 import Multiformats
+import PosixIO
 
 /// The bytes of one block as up to three runs, in order. Leaf blocks are not contiguous in memory:
 /// the chunk stays where it was received and its UnixFS frame is encoded beside it.
@@ -7,6 +8,8 @@ package struct BlockBytes {
     package let prefix: UnsafeRawBufferPointer
     package let payload: UnsafeRawBufferPointer
     package let suffix: UnsafeRawBufferPointer
+    /// The memory that contains the payload and never changes, if a sink may retain it.
+    package var slab: AlignedBuffer?
 
     package init(
         prefix: UnsafeRawBufferPointer = .init(start: nil, count: 0),

@@ -14,6 +14,8 @@ package final class ImportPipeline {
     package static let maximumRunByteCount = 1 << 20
     /// Steps noted in one slab before it is passed on although it has room.
     private static let stepLimit = 2048
+    /// The slabs that are read concurrently from a slow file system.
+    private static let slowSlabCount = 8
 
     private let options: ImportOptions
     private let workers: WorkerPool
@@ -88,7 +90,8 @@ package final class ImportPipeline {
     }
 
     private var areWorkersSaturated: Bool {
-        share.saturatesWorkers(
+        if inFlight.last?.readers != nil, inFlight.count < Self.slowSlabCount { return false }
+        return share.saturatesWorkers(
             batchCount: inFlight.count, blockCount: inFlight.reduce(0) { $0 + $1.chunks.count })
     }
 
@@ -134,16 +137,15 @@ package final class ImportPipeline {
     ///
     /// - Parameters:
     ///   - byteCount: How long the file is; one that proves shorter is an error.
+    ///   - readers: Threads that overlap the reads of a slow file system, if `readsOnWorkers`.
     ///   - check: Called after each read with its length, on any thread; throws when the file is no
     ///     longer what it was.
     package func appendContents(
         of file: FileDescriptor, from firstOffset: Int = 0, byteCount: Int,
-        check: @escaping @Sendable (Int) throws -> Void
+        readers: WorkerPool? = nil, check: @escaping @Sendable (Int) throws -> Void
     ) async throws {
-        let isLeftToWorkers =
-            if case .size = options.chunker.kind { byteCount >= Self.smallestFillByteCount } else {
-                false
-            }
+        let isLeftToWorkers = readsOnWorkers && byteCount >= Self.smallestFillByteCount
+        let readLimit = readers == nil ? Int.max : Self.maximumRunByteCount
         var offset = firstOffset
         while offset < byteCount {
             let room = usableEnd - current.filledByteCount
@@ -153,9 +155,10 @@ package final class ImportPipeline {
                 try turnSlab(isFull: true)
                 continue
             }
-            let count = min(room, byteCount - offset)
+            let count = min(room, byteCount - offset, readLimit)
             let start = current.filledByteCount
             if isLeftToWorkers {
+                current.readers = readers ?? current.readers
                 current.fills.append(
                     .init(
                         file: file, fileOffset: offset, bufferOffset: start, byteCount: count,
@@ -169,6 +172,11 @@ package final class ImportPipeline {
             contentByteCount += UInt64(count)
             offset += count
         }
+    }
+
+    /// Whether chunks can be cut before their bytes are read.
+    package var readsOnWorkers: Bool {
+        if case .size = options.chunker.kind { true } else { false }
     }
 
     /// Files below this are read at once, so that slabs hold few of them open.
@@ -412,7 +420,7 @@ package final class ImportPipeline {
             try beginFileInImporter(path, metadata)
         case .chunks(let range):
             for index in range {
-                try await addLeaf(slab.cids[index], slab.bytes(of: slab.chunks[index]))
+                try await addLeaf(slab.cids[index], slab.bytes(of: slab.chunks[index]), in: slab)
             }
         case .endFile:
             recordContent(try endFileInImporter())
@@ -443,7 +451,7 @@ package final class ImportPipeline {
         record(.beginFile(path, metadata))
     }
 
-    private func addLeaf(_ cid: CID, _ chunk: UnsafeRawBufferPointer) async throws {
+    private func addLeaf(_ cid: CID, _ chunk: UnsafeRawBufferPointer, in slab: Slab) async throws {
         if options.storesMetadata && isFirstLeaf {
             heldChunk = Array(chunk)
             heldCID = cid
@@ -452,7 +460,7 @@ package final class ImportPipeline {
         }
         isFirstLeaf = false
         try await releaseHeldChunk()
-        try await emitLeaf(cid, chunk)
+        try await emitLeaf(cid, chunk, in: slab.buffer)
     }
 
     private func releaseHeldChunk() async throws {
@@ -462,12 +470,15 @@ package final class ImportPipeline {
         let copy = UnsafeMutableRawBufferPointer.allocate(byteCount: held.count, alignment: 16)
         defer { copy.deallocate() }
         copy.copyBytes(from: held)
-        try await emitLeaf(cid, UnsafeRawBufferPointer(copy))
+        try await emitLeaf(cid, UnsafeRawBufferPointer(copy), in: nil)
     }
 
-    private func emitLeaf(_ cid: CID, _ chunk: UnsafeRawBufferPointer) async throws {
+    private func emitLeaf(_ cid: CID, _ chunk: UnsafeRawBufferPointer, in slab: AlignedBuffer?)
+        async throws
+    {
         let (prefix, suffix) = leafEncoder.parts(chunkByteCount: chunk.count, frame.bytes)
-        let block = BlockBytes(prefix: prefix, payload: chunk, suffix: suffix)
+        var block = BlockBytes(prefix: prefix, payload: chunk, suffix: suffix)
+        block.slab = slab
         if !cid.isIdentity { try await sink.put(cid, block) }
         try importer.appendLeaf(
             LeafReference(

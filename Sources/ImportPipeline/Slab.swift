@@ -2,6 +2,7 @@ import Hashing
 import Importer
 import Multiformats
 import PosixIO
+import Synchronization
 
 /// What happened, in the order of the input, while a slab was filled.
 enum ImportStep: Sendable {
@@ -49,6 +50,8 @@ final class Slab: @unchecked Sendable {
     var steps: [ImportStep] = []
     /// By ascending offset in the buffer.
     var fills: [Fill] = []
+    /// Set if the fills are slow. They then run concurrently, and occupy no hashing thread.
+    var readers: WorkerPool?
     private(set) var cids: [CID] = []
     private let hashing = Completion<Void>()
     private var ticket: HashTicket?
@@ -66,17 +69,19 @@ final class Slab: @unchecked Sendable {
 
     /// Starts computing the CIDs. The slab must not change until `hashed()` has returned.
     func submit(to workers: WorkerPool, encoder: LeafEncoder, function: HashFunction) {
-        let ticket = HashTicket(isBulk: !fills.isEmpty)
+        let ticket = HashTicket(isBulk: !fills.isEmpty && readers == nil)
         self.ticket = ticket
         let start: @Sendable () -> Void = { [self] in
             do {
-                try fill()
+                for part in exchange(&fills, with: []) { try read(part) }
                 try hash(encoder, function, ticket: ticket)
             } catch {
                 hashing.resolve(.failure(error))
             }
         }
-        if fills.isEmpty, function == .sha2_256, chunks.count <= Self.sharedChunkLimit {
+        if let readers {
+            readConcurrently(on: readers) { workers.submit(start) }
+        } else if fills.isEmpty, function == .sha2_256, chunks.count <= Self.sharedChunkLimit {
             start()
         } else {
             workers.submit(start)
@@ -90,12 +95,31 @@ final class Slab: @unchecked Sendable {
 
     var isHashed: Bool { hashing.isDone }
 
-    private func fill() throws {
-        for part in exchange(&fills, with: []) {
-            try part.file.readAll(
-                into: .init(start: buffer.base + part.bufferOffset, count: part.byteCount),
-                at: part.fileOffset)
-            try part.check(part.byteCount)
+    private func read(_ part: Fill) throws {
+        try part.file.readAll(
+            into: .init(start: buffer.base + part.bufferOffset, count: part.byteCount),
+            at: part.fileOffset)
+        try part.check(part.byteCount)
+    }
+
+    /// The last read calls `next`, or reports the first error.
+    private func readConcurrently(on readers: WorkerPool, then next: @escaping @Sendable () -> Void)
+    {
+        let parts = exchange(&fills, with: [])
+        let progress = Mutex<(remaining: Int, failure: (any Error)?)>((parts.count, nil))
+        for part in parts {
+            readers.submit { [self] in
+                let result = Result { try read(part) }
+                let (remaining, failure) = progress.withLock { progress in
+                    if case .failure(let error) = result, progress.failure == nil {
+                        progress.failure = error
+                    }
+                    progress.remaining -= 1
+                    return progress
+                }
+                guard remaining == 0 else { return }
+                if let failure { hashing.resolve(.failure(failure)) } else { next() }
+            }
         }
     }
 

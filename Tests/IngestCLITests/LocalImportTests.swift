@@ -19,13 +19,14 @@ struct LocalImportTests {
         }
     }()
 
-    private func pipeline(_ chunker: String) throws -> ImportPipeline {
+    private func pipeline(_ chunker: String, spareCount: Int = 4) throws -> ImportPipeline {
         var overrides = ImportOptions.Overrides()
         overrides.chunker = chunker
         return try ImportPipeline(
             options: ImportOptions(profile: .unixfsV1_2025, overrides: overrides),
             sink: EntryLog { _ in }, scratch: MemoryScratch(),
-            workers: WorkerPool(name: "hash", threadCount: 2), slabs: SlabPool(spareCount: 4))
+            workers: WorkerPool(name: "hash", threadCount: 2),
+            slabs: SlabPool(spareCount: spareCount))
     }
 
     @Test(arguments: ["size-1048576", "size-1000", "size-2096896", "buzhash", "rabin"])
@@ -64,8 +65,37 @@ struct LocalImportTests {
         #expect(meter.byteCount == Self.sizes.reduce(0, +))
     }
 
-    @Test(arguments: ["size-1048576", "buzhash"])
-    func aFileThatIsShorterThanItWasIsAnError(chunker: String) async throws {
+    /// No read returns before twelve are in progress.
+    @Test(.timeLimit(.minutes(5))) func theReadsOfASlowFileOverlapInTheSlabs() async throws {
+        let place = try TemporaryDirectory()
+        let file = try FileDescriptor(place.path + "/f", for: .create)
+        let byteCount = 4 * Self.noise.count
+        for start in stride(from: 0, to: byteCount, by: Self.noise.count) {
+            try file.writeAll(Self.noise, at: start)
+        }
+        func root(readers: WorkerPool?, check: @escaping @Sendable (Int) -> Void) async throws
+            -> ImportedEntry
+        {
+            let pipeline = try pipeline("size-1048576", spareCount: 20)
+            try await pipeline.prepare()
+            pipeline.beginFile(try ImportPath(components: [Array("f".utf8)]), .none)
+            try await pipeline.appendContents(
+                of: file, byteCount: byteCount, readers: readers, check: check)
+            try pipeline.endFile()
+            return try await pipeline.finish()
+        }
+        let started = Monitor(0)
+        let slow = try await root(readers: WorkerPool(name: "files", threadCount: 16)) { _ in
+            started.withLock { $0 += 1 }
+            started.wakeAll()
+            _ = started.wait { $0 >= 12 ? true : nil }
+        }
+        #expect(try await slow.cid == root(readers: nil) { _ in }.cid)
+    }
+
+    @Test(arguments: ["size-1048576", "buzhash"], [false, true])
+    func aFileThatIsShorterThanItWasIsAnError(chunker: String, isSlow: Bool) async throws {
+        let readers = isSlow ? try WorkerPool(name: "files", threadCount: 2) : nil
         let place = try TemporaryDirectory()
         try place.write("f", String(repeating: "x", count: 600_000))
         let file = try FileDescriptor(place.path + "/f", for: .read)
@@ -73,7 +103,9 @@ struct LocalImportTests {
         try await pipeline.prepare()
         pipeline.beginFile(try ImportPath(components: [Array("f".utf8)]), .none)
         await #expect(throws: IOError.self) {
-            try await pipeline.appendContents(of: file, byteCount: 600_001) { _ in }
+            try await pipeline.appendContents(of: file, byteCount: 600_001, readers: readers) {
+                _ in
+            }
             try pipeline.endFile()
             _ = try await pipeline.finish()
         }

@@ -9,8 +9,10 @@ struct PlannedBlock {
     let section: ArchiveRecipe.Section
     /// The file that has its content, numbered in the order of the walk.
     var source: (number: Int, file: ArchiveRecipe.File)?
-    /// A copy of that content, which saves reading the file again.
+    /// That content, which saves reading the file again.
     private(set) var content: TransferBuffer?
+    /// Set unless `content` is a copy.
+    private(set) var slab: SharedSlab?
 
     /// - Parameter content: The part of the payload that the file has at `fileOffset`.
     init(_ cid: CID, _ block: BlockBytes, content: Range<Int>, at fileOffset: Int, isLeaf: Bool) {
@@ -40,9 +42,20 @@ struct PlannedBlock {
         return whole
     }
 
-    mutating func keepContent(of block: BlockBytes, in range: Range<Int>) {
-        var copy = TransferBuffer(capacity: range.count)
-        copy.storage.writeBytes(UnsafeRawBufferPointer(rebasing: block.payload[range]))
-        content = copy
+    /// - Parameter slab: Contains the bytes. Without one, they are copied.
+    mutating func keepContent(_ bytes: UnsafeRawBufferPointer, in slab: SharedSlab?) {
+        content = slab?.slice(bytes) ?? Self.copy(bytes)
+        self.slab = slab
+    }
+
+    mutating func copyContent() {
+        content = content?.withBytes(Self.copy)
+        slab = nil
+    }
+
+    private static func copy(_ bytes: UnsafeRawBufferPointer) -> TransferBuffer {
+        var copy = TransferBuffer(capacity: bytes.count)
+        copy.storage.writeBytes(bytes)
+        return copy
     }
 }

@@ -41,6 +41,8 @@ final class VersionPlanner: BlockSink {
     /// Blocks that are sent unless a lookup finds them in the base.
     private var candidates: [PlannedBlock] = []
     private var candidateByteCount = 0
+    /// The slab of the newest candidate that has one.
+    private var slab: SharedSlab?
     private var counts = VersionSummary.FileCounts()
     private var storedByteCount: UInt64 = 0
     private var contentByteCount: UInt64 = 0
@@ -212,6 +214,11 @@ final class VersionPlanner: BlockSink {
     // MARK: Blocks
 
     func put(_ cid: CID, _ block: BlockBytes) async throws {
+        // The blocks of a slab are settled together, which shows whether it is worth retaining.
+        if let memory = block.slab, let slab, !slab.wraps(memory) {
+            self.slab = nil
+            if base.isExhaustive { try await settleCandidates() }
+        }
         guard try consider(cid, block) else { return }
         try await settleCandidatesIfDue()
         try await newBlocks?.put(cid, block)
@@ -249,34 +256,46 @@ final class VersionPlanner: BlockSink {
         var candidate = PlannedBlock(cid, block, content: content, at: fileOffset, isLeaf: isLeaf)
         if !content.isEmpty {
             candidate.source = pending.first?.file.map { (fileNumber, $0) }
-            if router.needsContent { candidate.keepContent(of: block, in: content) }
+        }
+        candidateByteCount += candidate.memoryByteCount
+        if !content.isEmpty, router.needsContent {
+            if slab == nil, let memory = block.slab {
+                slab = SharedSlab(memory)
+                candidateByteCount += memory.byteCount
+            }
+            if block.slab == nil { candidateByteCount += content.count }
+            candidate.keepContent(
+                UnsafeRawBufferPointer(rebasing: block.payload[content]),
+                in: block.slab == nil ? nil : slab)
         }
         candidates.append(candidate)
-        candidateByteCount += candidate.memoryByteCount
         return true
     }
 
     private func settleCandidatesIfDue() async throws {
-        if base.isExhaustive || candidates.count >= BaseDocument.lookupLimit
-            || candidateByteCount >= Self.candidateByteLimit
+        if base.isExhaustive && slab == nil || candidates.count >= BaseDocument.lookupLimit
+            || candidateByteCount > Self.candidateByteLimit
         {
             try await settleCandidates()
         }
     }
 
     private func settleCandidates() async throws {
-        let isUncertain = !base.isExhaustive
-        if !base.isExhaustive, !candidates.isEmpty { try await lookUp?(candidates.map(\.cid)) }
-        for candidate in candidates {
-            if try isUncertain && base.contains(candidate.cid) {
-                if candidate.isLeaf { router.meter?.add(candidate.byteCount) }
-                continue
-            }
-            try await router.add(candidate)
-            storedByteCount += UInt64(candidate.byteCount)
-        }
-        candidates.removeAll(keepingCapacity: true)
+        var blocks = exchange(&candidates, with: [])
         candidateByteCount = 0
+        if !base.isExhaustive, !blocks.isEmpty {
+            try await lookUp?(blocks.map(\.cid))
+            try blocks.removeAll { block in
+                guard try base.contains(block.cid) else { return false }
+                if block.isLeaf { router.meter?.add(block.byteCount) }
+                return true
+            }
+        }
+        blocks.releaseSparseSlabs()
+        for block in blocks {
+            try await router.add(block)
+            storedByteCount += UInt64(block.byteCount)
+        }
     }
 
     /// The part of the block's payload that can be read again from the current file.
