@@ -3,7 +3,7 @@ import Synchronization
 
 /// How fast uploads send, all of them together.
 final class SendPace: Sendable {
-    private let bytesPerSecond: Int
+    let bytesPerSecond: Int
     /// Several uploads send concurrently.
     private let pacer = Mutex(BytePacer(start: .now))
 

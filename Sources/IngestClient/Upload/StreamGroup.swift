@@ -2,7 +2,7 @@ import FileImport
 import IngestAPI
 import Synchronization
 
-/// Cuts the leaves of one upload into units, and gives each to a stream that is free (RFC 0043).
+/// Cuts the leaves of one upload into units, and gives each to an idle stream (RFC 0043).
 ///
 /// One task uses it, and ends with `finish` or `stop`. Memory: one unit for each stream, and the
 /// one that is being filled.
@@ -13,20 +13,27 @@ final class StreamGroup: LeafStreams {
         /// The service is busy, so the stream takes no more units.
         case retired(StreamUnit)
         case failed(any Error)
+        /// Not from a stream: the rate is due to be sampled.
+        case tick
     }
 
-    /// The number of streams that have not retired, shared with their tasks.
-    private final class ActiveCount: Sendable {
-        let value = Mutex(0)
+    /// Shared with the tasks of the streams.
+    private final class Counts: Sendable {
+        /// The streams that have not retired.
+        let active = Mutex(0)
+        /// The streams' events that the group has yet to take.
+        let reports = Atomic(0)
 
         /// The last stream waits for the service instead.
         func retireOne() -> Bool {
-            value.withLock { count in
+            active.withLock { count in
                 defer { count = max(1, count - 1) }
                 return count > 1
             }
         }
     }
+
+    private static let sampleInterval = Duration.milliseconds(50)
 
     private let context: UploadContext
     private let parameters: AddParameters
@@ -34,14 +41,16 @@ final class StreamGroup: LeafStreams {
     /// Clients begin at different addresses, so that their first streams do not meet on one peer.
     private let firstAddress: Int
     private let expectedByteCount: Int?
-    private var limit = 0
+    private var demand = StreamDemand(limit: 0)
+    /// Counts the bytes that the connections have taken.
+    private let sent = ProgressMeter()
     private var unitByteCount: Int
     private var streams: [UploadStream] = []
     private var idle: [UploadStream] = []
     /// Unstructured, because they outlive the calls of `send`. `finish` and `stop` await them.
     private var tasks: [ObjectIdentifier: Task<Void, Never>] = [:]
     private var busyCount = 0
-    private let activeCount = ActiveCount()
+    private let counts = Counts()
     private let reports: AsyncStream<Event>.Continuation
     private var events: AsyncStream<Event>.Iterator
     private var filling = StreamUnit()
@@ -79,14 +88,16 @@ final class StreamGroup: LeafStreams {
 
     func open() async throws -> Bool {
         if leader != nil { return true }
-        guard let count = try await context.streamsPerUpload() else { return false }
-        limit = count
+        guard var limit = try await context.streamsPerUpload() else { return false }
         if let total = expectedByteCount {
             // With an equal number of units each, all streams finish together.
-            limit = max(1, min(count, total / unitByteCount))
+            limit = max(1, min(limit, total / unitByteCount))
             let roundCount = (total - 1) / (limit * unitByteCount) + 1
             unitByteCount = total / (limit * roundCount)
         }
+        demand = StreamDemand(
+            limit: limit, addressCount: context.client.addressCount,
+            rateLimit: context.pace?.bytesPerSecond)
         leader = try await openLeader()
         return true
     }
@@ -103,7 +114,7 @@ final class StreamGroup: LeafStreams {
     func finish() async throws {
         if filling.byteCount > 0 { waiting.append(exchange(&filling, with: StreamUnit())) }
         // The short last unit is not worth a shard of its own.
-        limit = max(1, streams.count)
+        demand.freeze(at: max(1, streams.count))
         try await dispatch()
         while busyCount > 0 {
             try await awaitEvent()
@@ -123,43 +134,65 @@ final class StreamGroup: LeafStreams {
     /// Returns once every waiting unit has a stream.
     private func dispatch() async throws {
         while !waiting.isEmpty {
-            if streams.count < limit {
+            if !idle.isEmpty {
+                start(idle.removeFirst())
+            } else if counts.reports.load(ordering: .relaxed) > 0 {
+                try await awaitEvent()
+            } else if streams.count < demand.streamCount {
                 let client = context.client.preferringAddress(firstAddress + streams.count)
                 let stream = UploadStream(context, client: client)
                 streams.append(stream)
-                activeCount.value.withLock { $0 += 1 }
+                counts.active.withLock { $0 += 1 }
                 start(stream)
-            } else if !idle.isEmpty {
-                start(idle.removeFirst())
+            } else if demand.mayGrow {
+                try await sampleRate()
             } else {
                 try await awaitEvent()
             }
         }
     }
 
+    private func sampleRate() async throws {
+        let timer = Task { [reports, interval = Self.sampleInterval] in
+            try await Task.sleep(for: interval)
+            reports.yield(.tick)
+        }
+        defer { timer.cancel() }
+        try await awaitEvent()
+        demand.noteWait(sentByteCount: sent.byteCount, at: .now)
+    }
+
     private func start(_ stream: UploadStream) {
         guard let leader else { preconditionFailure("the group is not open") }
         let unit = waiting.removeFirst()
         busyCount += 1
-        tasks[ObjectIdentifier(stream)] = Task { [parameters, activeCount, reports] in
+        let progress = unit.makeProgress(alsoOn: sent)
+        tasks[ObjectIdentifier(stream)] = Task { [parameters, counts, reports] in
+            let event: Event
             do {
                 let isSent = try await stream.send(
-                    unit, joining: leader, parameters, mayRetire: activeCount.retireOne)
-                reports.yield(isSent ? .sent(stream) : .retired(unit))
+                    unit, joining: leader, parameters, progress: progress,
+                    mayRetire: counts.retireOne)
+                event = isSent ? .sent(stream) : .retired(unit)
             } catch {
-                reports.yield(.failed(error))
+                event = .failed(error)
             }
+            counts.reports.add(1, ordering: .relaxed)
+            reports.yield(event)
         }
     }
 
     private func awaitEvent() async throws {
         guard let event = await events.next() else { throw CancellationError() }
+        if case .tick = event { return }
+        counts.reports.subtract(1, ordering: .relaxed)
         busyCount -= 1
         switch event {
+        case .tick: break
         case .sent(let stream): idle.append(stream)
         case .retired(let unit):
             waiting.append(unit)
-            limit = streams.count
+            demand.freeze(at: streams.count)
         case .failed(let error): throw error
         }
     }

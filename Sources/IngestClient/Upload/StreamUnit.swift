@@ -27,7 +27,9 @@ struct StreamUnit: Sendable {
     }
 
     /// Counts its leaves on the meter as their bytes leave, and only once.
-    func makeProgress() -> UnitProgress { UnitProgress(limit: leafByteCount, meter: meter) }
+    func makeProgress(alsoOn other: ProgressMeter) -> UnitProgress {
+        UnitProgress(limit: leafByteCount, meters: [meter, other].compactMap(\.self))
+    }
 
     private mutating func append(copying bytes: UnsafeRawBufferPointer) {
         guard !bytes.isEmpty else { return }
@@ -43,17 +45,17 @@ struct StreamUnit: Sendable {
 
 final class UnitProgress: Sendable {
     private let limit: Int
-    private let meter: ProgressMeter?
+    private let meters: [ProgressMeter]
     private let countedByteCount = Atomic(0)
 
-    init(limit: Int, meter: ProgressMeter?) {
+    init(limit: Int, meters: [ProgressMeter]) {
         self.limit = limit
-        self.meter = meter
+        self.meters = meters
     }
 
     func advance(to position: Int) {
         let (old, new) = countedByteCount.max(min(position, limit), ordering: .relaxed)
-        meter?.add(new - old)
+        for meter in meters { meter.add(new - old) }
     }
 }
 

@@ -9,8 +9,6 @@ final class StreamSupport: Sendable {
 }
 
 extension UploadContext {
-    private static let usualStreamCount = 8
-
     /// An upload with fewer new bytes uses no streams, because it would fill only one.
     var streamedByteCount: Int { 2 * StreamUnit.fullByteCount }
 
@@ -22,7 +20,7 @@ extension UploadContext {
 
     func supportsStreams() async throws -> Bool { try await streamsPerUpload() != nil }
 
-    /// `nil` if the service does not support streams.
+    /// The most streams of one upload; `nil` if the service does not support streams.
     func streamsPerUpload() async throws -> Int? {
         var limit = streamSupport.limit.withLock(\.self)
         if limit == nil {
@@ -31,10 +29,10 @@ extension UploadContext {
             limit = reported
         }
         guard let limit, limit > 0 else { return nil }
-        let offered = min(limit, Self.usualStreamCount) * client.addressCount
+        let offered = limit * client.addressCount
         // The walk needs most of a low limit on open files.
-        let affordable = (OpenFileLimit.current - 16) / 8
-        let share = min(offered, affordable) / jobCount
-        return streamCount ?? max(1, min(Self.usualStreamCount, share))
+        let descriptors = (OpenFileLimit.current - 16) / 8
+        let units = MemoryBudget.automatic().byteCount / StreamUnit.fullByteCount
+        return streamCount ?? max(1, min(offered, descriptors, units, 64) / jobCount)
     }
 }

@@ -24,8 +24,9 @@ struct TransferFlags: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "Number of connections that send a large source, 1 to 64. With 1, large files are also "
-                + "read sequentially. Default: up to 8.", valueName: "count"))
+            "The most connections that send a large source, 1 to 64. Each needs 16 MiB of memory. "
+                + "With 1, large files are also read sequentially. Default: more are opened while "
+                + "that raises the rate.", valueName: "count"))
     var streams: Int?
 
     @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")

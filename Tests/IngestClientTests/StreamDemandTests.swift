@@ -1,0 +1,68 @@
+import Testing
+
+@testable import IngestClient
+
+struct StreamDemandTests {
+    /// The number of streams after each second of a transfer in which a unit is always waiting.
+    ///
+    /// - Parameter rate: Megabytes per second, given the number of streams and the second.
+    private func counts(
+        seconds: Int = 60, _ demand: StreamDemand = StreamDemand(limit: 32),
+        rate: (_ streamCount: Double, _ second: Int) -> Double
+    ) -> [Int] {
+        var demand = demand
+        let start = ContinuousClock.now
+        var sentByteCount = 0
+        return (0..<seconds).map { second in
+            for step in 1...20 {
+                sentByteCount += Int(rate(Double(demand.streamCount), second) * 1e6 / 20)
+                let now = start + .seconds(second) + .milliseconds(50 * step)
+                demand.noteWait(sentByteCount: sentByteCount, at: now)
+            }
+            return demand.streamCount
+        }
+    }
+
+    @Test(arguments: [70.0, 300, 3000])
+    func aSaturatedServerGetsOneMoreStream(rate: Double) {
+        #expect(counts { _, _ in rate }.last == 3)
+    }
+
+    @Test func noiseAddsAtMostOneStep() {
+        #expect(
+            counts(seconds: 3600) { _, second in 250 + Double(second * 37 % 100) }.last ?? 0 <= 4)
+    }
+
+    @Test func aLongLinkGetsAllStreamsWithinASecond() {
+        #expect(counts { count, _ in 8 * count }.first == 32)
+    }
+
+    @Test func aNarrowLinkGetsEightStreams() {
+        #expect(counts { _, _ in 5 }.last == 8)
+    }
+
+    @Test func streamsGrowUntilTheServersAreSaturated() throws {
+        let count = try #require(counts { count, _ in min(3000, 280 * count) }.last)
+        #expect((11...19).contains(count))
+    }
+
+    @Test func growthContinuesWhenTheServersBecomeFaster() {
+        let found = counts { count, second in second < 30 ? 100 : 100 * count }
+        #expect(found[29] == 3)
+        #expect(found.last == 32)
+    }
+
+    @Test func theUsersRateLimitAddsNoStreams() {
+        let demand = StreamDemand(limit: 32, addressCount: 3, rateLimit: 4_000_000)
+        #expect(counts(demand) { _, _ in 4 }.last == 3)
+    }
+
+    @Test func aConnectionThatHasSentNothingIsNotSlow() {
+        #expect(counts(seconds: 3) { _, _ in 0 }.last == 2)
+    }
+
+    @Test func theLimitHolds() {
+        #expect(counts(StreamDemand(limit: 1, addressCount: 3)) { count, _ in 8 * count }.last == 1)
+        #expect(counts(StreamDemand(limit: 5)) { count, _ in 8 * count }.last == 5)
+    }
+}
