@@ -61,6 +61,23 @@ struct DiskRepairTests {
         #expect(cluster.state.holders.allSatisfy { $0.spareByteCount >= 0 })
     }
 
+    @Test func aLargeRepairReleasesTheStateBetweenItsSearches() throws {
+        var (cluster, disks) = try degraded(diskCount: 4, shardCount: 100, erasure: "2+1")
+        var workflow = RepairWorkflow(
+            peer: cluster.peers[0], gracePeriod: .zero, timers: Timers(), movesData: true)
+        for disk in disks.dropFirst() { workflow.open(disk) }
+        let missing = cluster.state.missingFiles(lost: [disks[0]]).fileCount
+        try #require(missing >= 64)
+
+        #expect(workflow.tick(kept: [:], unreachable: [], in: cluster.state, at: .zero).isEmpty)
+        #expect(workflow.scheduler.plans.examinedCount == missing)
+        #expect(workflow.tickDelay < .seconds(1))
+        #expect(workflow.tick(kept: [:], unreachable: [], in: cluster.state, at: .zero).count == 3)
+
+        try cluster.run(seconds: 60)
+        #expect(cluster.state.missingFiles(lost: [disks[0]]) == MissingFiles())
+    }
+
     @Test func idleDisksShareTheirSearches() throws {
         let counts = try [2, 24].map { diskCount in
             var cluster = try RepairScenario(peerCount: 1, version: 4)

@@ -23,6 +23,8 @@ struct RepairScheduler: Sendable {
         var hasMore = false
         /// A job of a full batch succeeded.
         var isProgressing = false
+        /// The pass waits for a search that the next tick makes.
+        var isPaused = false
         /// Retry times of failed jobs, per stage, so that a failed move does not delay a repair.
         var retries: [RepairStage: [CID: Duration]] = [:]
 
@@ -44,6 +46,11 @@ struct RepairScheduler: Sendable {
     /// A hopeless repair is retried after this long, in case a read error was temporary.
     private static let suspension = Duration.seconds(7 * 86_400)
 
+    /// After a search that has examined so many shards, the state is released before the next one.
+    private static let longSearchShardCount = 64
+    /// The tick delay while a pass is paused.
+    private static let pauseDelay = Duration.milliseconds(100)
+
     private let timers: Timers
     private let movesData: Bool
     private let batchCount: Int
@@ -64,6 +71,10 @@ struct RepairScheduler: Sendable {
     private var interrupted: Set<RepairStage> = []
     /// The number of times that a stage has been planned.
     private(set) var searchCount = 0
+    /// `plans.examinedCount` when the caller obtained the state.
+    private var examinedBeforeHold = 0
+    /// The ticks that are left to the searches of the stages after a long scan.
+    private var ticksBeforeScan = 0
 
     init(timers: Timers, movesData: Bool, batchCount: Int) {
         self.timers = timers
@@ -71,7 +82,15 @@ struct RepairScheduler: Sendable {
         self.batchCount = batchCount
     }
 
-    var tickDelay: Duration { min(Self.tickInterval, timers.repair) }
+    var tickDelay: Duration {
+        min(
+            passes.values.contains(where: \.isPaused) ? Self.pauseDelay : Self.tickInterval,
+            timers.repair)
+    }
+
+    private var hasSearchedLong: Bool {
+        plans.examinedCount - examinedBeforeHold >= Self.longSearchShardCount
+    }
 
     /// Jobs that are queued or running.
     var pendingCount: Int {
@@ -86,9 +105,14 @@ struct RepairScheduler: Sendable {
 
     mutating func expedite() { isExpedited = true }
 
+    /// Call it whenever the state has been released since the last call.
+    mutating func beginHold() { examinedBeforeHold = plans.examinedCount }
+
     /// Lets the searches continue that have stopped at their limit of work.
     mutating func resumeSearch() {
-        guard !interrupted.isEmpty else { return }
+        ticksBeforeScan = max(0, ticksBeforeScan - 1)
+        // A paused pass may need the results so far to reach its next stage.
+        guard !interrupted.isEmpty, !passes.values.contains(where: \.isPaused) else { return }
         for stage in exchange(&interrupted, with: []) {
             planned[stage] = planned[stage]?.filter { !$0.value.isEmpty }
         }
@@ -96,23 +120,30 @@ struct RepairScheduler: Sendable {
     }
 
     /// Whether the holder's next pass should begin without waiting for a tick.
-    func isProgressing(_ holder: PeerID) -> Bool { passes[holder]?.isProgressing == true }
+    func isProgressing(_ holder: PeerID) -> Bool {
+        passes[holder].map { $0.isProgressing && !$0.isPaused } == true
+    }
 
     /// - Returns: `false` if no pass is due.
     mutating func beginPass(_ view: PeerView, in state: PinsetState, at now: Duration) -> Bool {
         scanIfDue(view, in: state, at: now)
-        guard let pass = passes[view.local], pass.isDue || pass.hasMore else { return false }
+        guard let pass = passes[view.local] else { return false }
+        if pass.isPaused {
+            passes[view.local]?.isPaused = false
+            return true
+        }
+        guard pass.isDue || pass.hasMore else { return false }
         let stores = movesData && state.peer(view.local)?.storesShards == true
         let stages = RepairStage.allCases.filter { $0 == .abort ? view.isMember : stores }
         passes[view.local] = Pass(stages: stages[...], retries: pass.retries)
         return true
     }
 
-    /// - Returns: `nil` at the end of the pass.
+    /// - Returns: `nil` at the end of the pass, or if it is paused until the next tick.
     mutating func nextJob(_ view: PeerView, in state: PinsetState) -> RepairJob? {
         let holder = view.local
         passes[holder]?.current = nil
-        while let pass = passes[holder], let stage = pass.stages.first {
+        while let pass = passes[holder], !pass.isPaused, let stage = pass.stages.first {
             guard let job = passes[holder]?.queue.popFirst() else {
                 refill(stage, takenCount: pass.takenCount, view, in: state)
                 continue
@@ -167,7 +198,8 @@ struct RepairScheduler: Sendable {
     private mutating func scanIfDue(_ view: PeerView, in state: PinsetState, at now: Duration) {
         let due = nextScan ?? now + timers.repair
         nextScan = due
-        guard isExpedited || now >= due || !view.lost.isSubset(of: knownLost) else { return }
+        let isRegular = now >= due && ticksBeforeScan == 0 && !hasSearchedLong
+        guard isExpedited || isRegular || !view.lost.isSubset(of: knownLost) else { return }
         (nextScan, knownLost, planned) = (now + timers.repair, view.lost, [:])
         passes = passes.mapValues { pass in
             var pass = pass
@@ -186,6 +218,9 @@ struct RepairScheduler: Sendable {
         overdue = turns.overdue(
             lines, for: holders, started: lines.isEmpty ? [] : state.filesBeingRepaired, at: now,
             turn: timers.repairTakeover)
+        if hasSearchedLong {
+            ticksBeforeScan = RepairStage.allCases.count(where: \.maySearchLong) + 1
+        }
         guard passes.values.contains(where: \.isExpedited) else { return }
         for (holder, files) in RepairTurns.all(lines, for: holders)
         where passes[holder]?.isExpedited == true {
@@ -197,11 +232,10 @@ struct RepairScheduler: Sendable {
     private mutating func refill(
         _ stage: RepairStage, takenCount: Int, _ view: PeerView, in state: PinsetState
     ) {
-        var jobs: [RepairJob] = []
-        if takenCount == 0 || (stage == .move && takenCount < batchCount),
-            !stage.yieldsToRestoring || batch(.restore, view, in: state).isEmpty
-        {
-            jobs = batch(stage, view, in: state)
+        let isOpen = takenCount == 0 || (stage == .move && takenCount < batchCount)
+        guard let jobs = isOpen ? dueJobs(of: stage, view, in: state) : [] else {
+            passes[view.local]?.isPaused = true
+            return
         }
         guard var pass = passes[view.local] else { return }
         if jobs.isEmpty {
@@ -217,10 +251,22 @@ struct RepairScheduler: Sendable {
         passes[view.local] = pass
     }
 
+    /// `nil` if that needs a search, and the state has been held long enough.
+    private mutating func dueJobs(of stage: RepairStage, _ view: PeerView, in state: PinsetState)
+        -> [RepairJob]?
+    {
+        if stage.yieldsToRestoring {
+            guard let restorations = batch(.restore, view, in: state) else { return nil }
+            guard restorations.isEmpty else { return [] }
+        }
+        return batch(stage, view, in: state)
+    }
+
     private mutating func batch(_ stage: RepairStage, _ view: PeerView, in state: PinsetState)
-        -> [RepairJob]
+        -> [RepairJob]?
     {
         if let jobs = planned[stage]?[view.local] { return jobs }
+        if stage.maySearchLong, hasSearchedLong { return nil }
         searchCount += 1
         let hopeless = stage == .restore || stage == .salvage ? Set(suspended.keys) : []
         let search = RepairSearch(

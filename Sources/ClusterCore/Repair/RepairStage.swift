@@ -12,6 +12,9 @@ enum RepairStage: CaseIterable, Sendable {
     /// Whether a holder skips the stage while it has files to restore.
     var yieldsToRestoring: Bool { self == .convert || self == .move }
 
+    /// Whether the stage chooses holders, which takes time for each file and disk.
+    var maySearchLong: Bool { self == .restore || yieldsToRestoring }
+
     /// Whether the stage's last search stopped at its limit of work.
     func isInterrupted(moves: MoveSearch, plans: RepairPlans) -> Bool {
         switch self {

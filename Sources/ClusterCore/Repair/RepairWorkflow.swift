@@ -66,6 +66,7 @@ package struct RepairWorkflow: Sendable {
         view.observe(state, at: now)
         (view.keptByHolder, view.unreachable) = (kept, unreachable)
         lostAtTick = view.lost
+        scheduler.beginHold()
         scheduler.resumeSearch()
         var started: [(holder: PeerID, actions: [Action])] = []
         for holder in scheduler.holders where operations[holder] == nil {
@@ -84,6 +85,7 @@ package struct RepairWorkflow: Sendable {
         guard var current = operations.removeValue(forKey: holder) else { return [] }
         view.observe(state, at: now)
         view.local = holder
+        scheduler.beginHold()
         let progress = current.step(event, view, in: state)
         var actions = current.takeNotifications()
         switch progress {

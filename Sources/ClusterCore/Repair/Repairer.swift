@@ -154,7 +154,10 @@ package final class Repairer: BackgroundWorker {
             let duration = try await environment.driver.read { state in
                 ContinuousClock().measure { self.tick(kept: kept, in: state) }
             }
-            restEnd = now + duration * Self.restFactor
+            let counting = try await environment.driver.read { state in
+                ContinuousClock().measure { self.countBacklog(in: state) }
+            }
+            restEnd = now + (duration + counting) * Self.restFactor
         }
     }
 
@@ -166,13 +169,19 @@ package final class Repairer: BackgroundWorker {
             || state.allOpenUploads.contains {
                 if case .repair = $0.options.purpose { false } else { state.isProgressing($0) }
             }
-        let (backlog, lanes) = shared.withLock { shared in
+        shared.withLock { shared in
             shared.isServingClients = isServingClients
             for (holder, actions) in shared.workflow.tick(
                 kept: kept, unreachable: unreachable, in: state, at: now)
             {
                 shared.lanes[holder]?.passes.yield(actions)
             }
+        }
+    }
+
+    private func countBacklog(in state: PinsetState) {
+        guard !isStandalone || state.hasDisks else { return }
+        let (backlog, lanes) = shared.withLock { shared in
             let (lost, holders) = (shared.workflow.lost, shared.workflow.scheduler.holders)
             if shared.surveyed.map({ $0 == (state.appliedIndex, lost, holders) }) != true {
                 shared.surveyed = (state.appliedIndex, lost, holders)

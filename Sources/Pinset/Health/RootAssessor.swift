@@ -54,11 +54,25 @@ package struct RootAssessor: Sendable {
     private(set) var visitCount = 0
 
     private let isCensusOnly: Bool
+    /// The shards of each layer by placement, in the state of one log index.
+    private var layers: (index: LogIndex, groups: [UploadID: [(PlacementIndex.GroupID, Int)]])?
 
     /// - Parameter isCensusOnly: Leaves the rest of each `RootCondition` empty, which is much faster.
     package init(offline: Set<PeerID>, isCensusOnly: Bool = false) {
         self.offline = offline
         self.isCensusOnly = isCensusOnly
+    }
+
+    /// Speeds up a census of most roots, which would otherwise look up each of their shards.
+    mutating func indexLayers(in state: PinsetState) {
+        guard isCensusOnly, state.ungrouped.isEmpty else { return }
+        var groups: [UploadID: [(PlacementIndex.GroupID, Int)]] = [:]
+        for group in state.placements.groups(where: { _ in true }) {
+            for (layer, tally) in group.uses {
+                groups[layer, default: []].append((group.id, tally.count))
+            }
+        }
+        layers = (state.appliedIndex, groups)
     }
 
     package mutating func condition(of root: RootRecord, in state: PinsetState) -> RootCondition {
@@ -118,7 +132,11 @@ package struct RootAssessor: Sendable {
             if steps[step] == nil {
                 var sum = sums[prefix]
                 let count = state.manifests[layer]?.entries.count ?? 0
-                if repeated[layer] == nil, state.ungrouped.isEmpty,
+                if repeated[layer] == nil, let layers, layers.index == state.appliedIndex {
+                    for (id, count) in layers.groups[layer] ?? [] {
+                        sum.census.add(count, condition(of: id, terms, origin: origin, in: state))
+                    }
+                } else if repeated[layer] == nil, state.ungrouped.isEmpty,
                     count > state.placements.groupCount
                 {
                     addGroups(of: layer, to: &sum, terms, origin: origin, in: state)
@@ -196,6 +214,14 @@ package struct RootAssessor: Sendable {
                 sum.filesByHolder[file.peer, default: HeldFiles()].corrupt += tally.count
             }
         }
+    }
+
+    private mutating func condition(
+        of id: PlacementIndex.GroupID, _ terms: Terms, origin: Int, in state: PinsetState
+    ) -> ShardCondition {
+        if let known = verdicts[VerdictKey(origin: origin, group: id)]?.condition { return known }
+        guard let group = state.placements[id] else { preconditionFailure("the index is current") }
+        return verdict(on: group, terms, origin: origin, in: state).condition
     }
 
     private mutating func verdict(

@@ -56,7 +56,9 @@ extension PinsetState {
                 || demands.contains { isMisplaced(shard, for: $0, offline: offline) }
         }
         var assessor = RootAssessor(offline: offline, isCensusOnly: true)
-        for cid in roots(in: deviating).sorted() {
+        let affected = roots(in: deviating)
+        if affected.count > roots.count / 4 { assessor.indexLayers(in: self) }
+        for cid in affected.sorted() {
             guard let root = roots[cid] else { continue }
             let counts = assessor.condition(of: root, in: self).census
             guard counts.health != .healthy else { continue }

@@ -20,6 +20,9 @@ package struct RepairPlans: Sendable {
 
     /// The shards that all searches have planned.
     package var plannedCount: Int { rebuilds.plannedCount + conversions.plannedCount }
+
+    /// The shards that all searches have examined, including those whose plans were known.
+    package var examinedCount: Int { rebuilds.examinedCount + conversions.examinedCount }
 }
 
 /// Remembers the work for each shard while its files and the members stay the same.
@@ -51,6 +54,7 @@ struct PlanCache<Work: Sendable>: Sendable {
     private var repairers: [CID: Set<PeerID>] = [:]
     private var plans: [Key: Plan] = [:]
     private(set) var plannedCount = 0
+    private(set) var examinedCount = 0
     private(set) var isInterrupted = false
 
     init(workLimit: Int) { self.workLimit = workLimit }
@@ -82,6 +86,7 @@ struct PlanCache<Work: Sendable>: Sendable {
     /// - Parameter files: The `files(of:)` a shard.
     /// - Returns: `nil` if the search has reached its limit.
     mutating func work(for files: [ShardRecord], plan: () -> [Work]) -> [Work]? {
+        examinedCount += 1
         let shard = files[0].description
         let key = Key(shard: shard.cid, byteCount: shard.fileByteCount)
         let repairers = files.map { self.repairers[$0.description.cid] }

@@ -35,7 +35,7 @@ package struct RepairSearch: Sendable {
     /// Whether a task is outside the search, because its first holder has postponed it and no
     /// other one is to take it over.
     func ignores(_ line: RepairLine) -> Bool {
-        line.holders.contains { skips(line.file, on: $0) }
+        skipped.contains { $0.value.contains(line.file) && line.holders.contains($0.key) }
             && !line.holders.contains { isDue(line, on: $0) }
     }
 
