@@ -5,11 +5,14 @@ import os
 import subprocess
 from pathlib import Path
 
+from harness import subjects
 from harness.rig import Rig, Server, free_port, wait_for
 from harness.s3 import System
 from harness.subjects import TEST_HOST, run
 
 SERVER_COUNT, DISK_COUNT = 3, 4
+# On a shared file system, every write would otherwise change the capacity of each disk, which takes a log command.
+DISK_CAPACITY = "4GiB"
 
 
 def fetch(ca_file: Path, port: int, path: str, *arguments: str) -> str:
@@ -61,6 +64,17 @@ class Installation:
         }
         return run(self._bin / "ingest-cli", *arguments, env=environment).strip()
 
+    def upload(self, file: Path, dataset: str) -> None:
+        url = f"https://{TEST_HOST}:{self.servers[0].port}/add/{dataset}/file"
+        subjects.curl("--cacert", str(self.ca_file), *self.authorization, "-T", str(file), url)
+
+    def dataset_names(self) -> set[str]:
+        return {json.loads(line)["name"] for line in self._get("/catalog").splitlines() if line}
+
+    def remove(self, *datasets: str) -> None:
+        for dataset in datasets:
+            self.cli("dataset", "rm", "--now", dataset)
+
     def _get(self, path: str) -> str:
         return fetch(self.ca_file, self.servers[0].port, path, *self.authorization)
 
@@ -83,6 +97,7 @@ class Installation:
         settings = {
             "INGESTD_S3_LISTEN": f"{TEST_HOST}:{s3_port}",
             "INGESTD_IMPORT_SOURCES": f"{self._share.as_uri()}/",
+            "INGESTD_STORAGE_CAPACITY": DISK_CAPACITY,
             "AWS_EC2_METADATA_DISABLED": "true",
         }
         server = self._rig.serve([program, *(f"{flag}={value}" for flag, value in flags.items())], data, port, settings)
@@ -115,7 +130,21 @@ def start_minio(rig: Rig) -> System:
     return System("MinIO", servers, ports, "benchmark", secret, TEST_HOST, ca_file)
 
 
-def rclone_copy(system: System, source: object, target: object) -> None:
+def curl(system: System, node: int, key: str, *arguments: str) -> str:
+    """A signed request to the S3 listener of one server."""
+    return subjects.curl(
+        *("--cacert", str(system.ca_file), "--aws-sigv4", "aws:amz:us-east-1:s3"),
+        *("-u", f"{system.access_key}:{system.secret}", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", *arguments),
+        f"https://{system.host}:{system.ports[node]}/{key}",
+    )
+
+
+def remove_buckets(system: System, *buckets: str) -> None:
+    for bucket in buckets:
+        rclone(system, "purge", f"m:{bucket}")
+
+
+def rclone(system: System, *arguments: object) -> None:
     """The remote `m:` is the first server of the system."""
     remote = {
         "TYPE": "s3",
@@ -126,4 +155,4 @@ def rclone_copy(system: System, source: object, target: object) -> None:
     }
     environment = {f"RCLONE_CONFIG_M_{name}": value for name, value in remote.items()}
     environment |= {"RCLONE_CONFIG": os.devnull, "AWS_CA_BUNDLE": "", "AWS_EC2_METADATA_DISABLED": "true"}
-    run("rclone", "copy", "--ca-cert", system.ca_file, source, target, env=environment)
+    run("rclone", "--ca-cert", system.ca_file, *arguments, env=environment)

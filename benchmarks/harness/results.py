@@ -51,6 +51,19 @@ class Table:
         self.add_bounded(name, cost.text(unit), ratio, maximum)
         self.rows[-1] |= {"Baseline": f"{baseline_name}: {baseline.text(unit)}", "Ratio": f"{ratio:.2f}"}
 
+    def add_paired(self, name: str, result: Series, baseline_name: str, baseline: Series, unit: str,
+                   minimum: float | None = None, maximum: float | None = None) -> None:
+        """The ratio is the median of those of the rounds, which cancels slow changes of the machine's speed."""
+        pairs = zip(result.values, baseline.values, strict=True)
+        ratios = Series(own / other if other else math.inf for own, other in pairs)
+        target = ""
+        if minimum is not None:
+            target = self._verdict(f"≥ {minimum:g}", ratios.median >= minimum)
+        elif maximum is not None:
+            target = self._verdict(f"≤ {maximum:g}", ratios.median <= maximum)
+        self.add(name, result.text(unit), baseline=f"{baseline_name}: {baseline.text(unit)}", ratio=ratios.text(),
+                 target=target)
+
     def add_bounded(self, name: str, result: str, value: float, maximum: float | None) -> None:
         self.add(name, result, target="" if maximum is None else self._verdict(f"≤ {maximum:g}", value <= maximum))
 
