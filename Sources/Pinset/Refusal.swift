@@ -124,8 +124,8 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
                 neededByteCount: needed, copies: copies, freeByteCount: free
             ).description
         case .noSpaceToExtend(let peer, let needed, let free):
-            "peer \(peer) has \(free) bytes free, but the shard needs \(needed) bytes more; free "
-                + "some space, or move the shard to other peers"
+            "server or disk \(peer) has \(ByteCountText.text(free)) free, but the shard needs "
+                + "\(ByteCountText.text(needed)) more; delete data, or add a server or a disk"
         case .weakerPlacement:
             "for lack of space, the data would not survive the loss of a server or zone, and "
                 + "cluster.refuse-weaker-placement is set; `ingest-cli capacity` shows what fits"

@@ -8,13 +8,15 @@ package enum AllocationError: Error, Equatable, Sendable, CustomStringConvertibl
         switch self {
         case .tooFewPeersWithRoom(let shortfall): shortfall.description
         case .tooLittleRoom(let needed, let copies, let free):
-            "the upload needs \(copies == 1 ? "" : "\(copies) x ")\(needed) bytes, which exceeds "
-                + "the \(free) bytes free on all eligible peers; \(Self.remedy)"
+            "the upload needs \(copies == 1 ? "" : "\(copies) x ")"
+                + "\(ByteCountText.text(needed, besides: free)), which exceeds the "
+                + "\(ByteCountText.text(free, besides: needed)) free on all eligible servers; "
+                + Self.remedy
         }
     }
 
     /// A stored refusal does not record the kind of redundancy, so the wording must fit both.
-    fileprivate static let remedy = "delete data, add a peer or capacity, or lower the redundancy"
+    fileprivate static let remedy = "delete data, add a server or a disk, or lower the redundancy"
 }
 
 /// The numbers behind a refusal.
@@ -40,17 +42,18 @@ package struct AllocationShortfall: Equatable, Sendable, CustomStringConvertible
     }
 
     package var description: String {
-        let peers = "\(required) \(required == 1 ? "peer" : "peers")"
-        let holders = peers + (required == 1 ? " or disk" : " or disks")
+        let holders = "\(required) " + (required == 1 ? "server or disk" : "servers or disks")
         guard counts.noRoom > 0 else {
             return "the redundancy needs \(holders), found \(found) (others: \(counts); an erasure "
-                + "code uses one peer per host, or one disk each with cluster.failure-domain: "
-                + "disk); start or add peers or disks, or lower the redundancy"
+                + "code uses each server once, or each disk with cluster.failure-domain: disk); "
+                + "start or add servers or disks, or lower the redundancy"
         }
         // The check before an upload's first shard allocates one byte.
-        let subject = shardByteCount == 1 ? "the upload" : "shard of \(shardByteCount) bytes"
+        let size = ByteCountText.text(shardByteCount, besides: largestFreeByteCount)
+        let free = ByteCountText.text(largestFreeByteCount, besides: shardByteCount)
+        let subject = shardByteCount == 1 ? "the upload" : "shard of \(size)"
         return "\(subject) needs \(holders) with enough free space, found \(found) (others: "
-            + "\(counts); largest free space after reservations and headroom: "
-            + "\(largestFreeByteCount) bytes); \(AllocationError.remedy)"
+            + "\(counts); largest free space after reservations and headroom: \(free)); "
+            + AllocationError.remedy
     }
 }

@@ -12,7 +12,7 @@ struct CompactCommand: AsyncParsableCommand {
             others. Shards that are less than half used are rewritten in the background; this \
             command rewrites them now. Blocks of removed pins stay until their undo window expires.
 
-            The compaction continues on the peer at --api if this command is interrupted. Exits \
+            The compaction continues on the server at --api if this command is interrupted. Exits \
             with code 3 if some shards could not be processed.
 
             Examples:

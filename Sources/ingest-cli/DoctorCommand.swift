@@ -55,7 +55,8 @@ struct DoctorCommand: AsyncParsableCommand {
         let version = try await client.version().version
         try report("connected to \(client.address), version \(version)")
         let peer = try await client.identity()
-        try report("access granted by peer \(peerText(peer.id, peer.peername))")
+        let noun = Console.shared.outputIsTerminal && !service.isJSON ? "server" : "peer"
+        try report("access granted by \(noun) \(peerText(peer.id, peer.peername))")
         let mismatch =
             "ingest-cli is version \(Version.text) but the daemon is \(version); "
             + "install matching versions"

@@ -49,7 +49,7 @@ struct HealthCommand: AsyncParsableCommand {
 
     struct Metrics: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "metrics", abstract: "Print the peer's Prometheus metrics.",
+            commandName: "metrics", abstract: "Print the server's Prometheus metrics.",
             discussion: """
                 Examples:
                   ingest-cli health metrics | grep ingestd_health
@@ -131,6 +131,6 @@ extension ServiceClient {
         throw CommandOutcome(
             .refused,
             "the daemon at \(address) is too old to report its health; upgrade it, select an "
-                + "upgraded peer with --api, or use the ingest-cli that came with it")
+                + "upgraded server with --api, or use the ingest-cli that came with it")
     }
 }

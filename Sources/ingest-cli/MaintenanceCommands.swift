@@ -11,7 +11,7 @@ struct ReadOnlyCommand: AsyncParsableCommand {
         commandName: "read-only",
         abstract: "Show or set read-only mode for the cluster.",
         discussion: """
-            In read-only mode, all peers reject new uploads and pin removals. Reads, repair and \
+            In read-only mode, all servers reject new uploads and pin removals. Reads, repair and \
             uploads in progress continue.
 
             Examples:

@@ -24,10 +24,10 @@ struct MirrorCommand: AsyncParsableCommand {
     @Argument(help: "Datasets, versions (NAME@7, NAME@TAG) or root CIDs. Default: all pins.")
     var names: [String] = []
 
-    @Option(help: "URL of the source, or the URLs of several of its peers separated by commas.")
+    @Option(help: "URL of the source, or the URLs of several of its servers separated by commas.")
     var from: String
 
-    @Option(help: "URL of the destination, or the URLs of several of its peers.")
+    @Option(help: "URL of the destination, or the URLs of several of its servers.")
     var to: String
 
     @Option(help: "File with a token of the source, with the read scope.", completion: .file())

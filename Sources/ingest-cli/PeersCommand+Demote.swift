@@ -6,10 +6,10 @@ extension PeersCommand {
     struct Demote: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "demote",
-            abstract: "Move a peer's vote to another peer, and keep it from voting.",
+            abstract: "Move a server's vote to another server, and keep it from voting.",
             discussion: """
-                The peer keeps its shards and stays a member. The command returns when the peer no \
-                longer votes. If fewer than three peers may still vote, only one does.
+                The server keeps its shards and stays a member. The command returns when the server no \
+                longer votes. If fewer than three servers may still vote, only one does.
 
                 Examples:
                   ingest-cli peers demote peer3
@@ -26,7 +26,7 @@ extension PeersCommand {
                 valueName: "duration"))
         var wait = "2m"
 
-        @Flag(help: "Allow the peer to be chosen as a voter again.")
+        @Flag(help: "Allow the server to be chosen as a voter again.")
         var cancel = false
 
         func run() async throws {
@@ -45,7 +45,7 @@ extension PeersCommand {
                 guard .now < deadline else {
                     throw CommandOutcome(
                         .partial,
-                        "\(member.peer) is demoted, but votes until another peer can take over; "
+                        "\(member.peer) is demoted, but votes until another server can take over; "
                             + "keep it running, and check `ingest-cli health`")
                 }
                 try await Task.sleep(for: Self.interval)

@@ -6,9 +6,9 @@ extension PeersCommand {
     struct Maintenance: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "maintenance",
-            abstract: "Postpone repair while peers are down for a planned reason.",
+            abstract: "Postpone repair while servers are down for a planned reason.",
             discussion: """
-                Until the maintenance ends, the files of these peers are not rebuilt elsewhere and \
+                Until the maintenance ends, the files of these servers are not rebuilt elsewhere and \
                 their votes are not replaced. Repeat the command to change the duration.
 
                 Examples:

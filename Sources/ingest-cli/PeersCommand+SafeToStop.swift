@@ -6,10 +6,10 @@ extension PeersCommand {
     struct SafeToStop: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "safe-to-stop",
-            abstract: "Check whether peers can be stopped safely.",
+            abstract: "Check whether servers can be stopped safely.",
             discussion: """
                 Exits with 3 if stopping them together would lose quorum, interrupt an upload, make a \
-                root or a draft unreadable, or leave too few peers for new uploads with the default \
+                root or a draft unreadable, or leave too few servers for new uploads with the default \
                 redundancy or that of a dataset.
 
                 Examples:

@@ -7,13 +7,13 @@ extension PeersCommand {
     struct Selection: ParsableArguments {
         @Argument(
             help: ArgumentHelp(
-                "Peer name, ID, or at least the last 8 characters of the ID.", valueName: "peer"))
+                "Server name, ID, or at least the last 8 characters of the ID.", valueName: "peer"))
         var peers: [String] = []
 
         @Option(
             name: .customLong("host"),
             help: ArgumentHelp(
-                "Select all peers with this peer.host. Repeatable.", valueName: "host"))
+                "Select all servers with this peer.host. Repeatable.", valueName: "host"))
         var hosts: [String] = []
 
         @OptionGroup(title: "Service options") var service: ServiceOptions
@@ -23,7 +23,7 @@ extension PeersCommand {
 
         func validate() throws {
             if peers.isEmpty, hosts.isEmpty {
-                throw ValidationError("name at least one peer, or pass --host")
+                throw ValidationError("name at least one server, or pass --host")
             }
         }
 
@@ -36,7 +36,7 @@ extension PeersCommand {
                 guard !found.isEmpty else {
                     throw CommandOutcome(
                         .local,
-                        "no peer has the peer.host '\(host)'; ingest-cli peers lists the hosts")
+                        "no server has the peer.host '\(host)'; ingest-cli peers lists the hosts")
                 }
                 ids.formUnion(found.map(\.id))
             }

@@ -23,7 +23,7 @@ struct PeersCommand: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "ls", abstract: "List servers with their state, capacity and address.",
             discussion: """
-                VOTER shows whether a peer votes in etcd. It is "-" for a standalone daemon, with an \
+                VOTER shows whether a server votes in etcd. It is "-" for a standalone daemon, with an \
                 external etcd, or if no etcd member responds.
 
                 Examples:
@@ -42,9 +42,9 @@ struct PeersCommand: AsyncParsableCommand {
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "rm",
-            abstract: "Remove a peer from the cluster.",
+            abstract: "Remove a server from the cluster.",
             discussion: """
-                Fails while the cluster needs the replicas on the peer. Drain a running peer first.
+                Fails while the cluster needs the replicas on the server. Drain a running server first.
 
                 Examples:
                   ingest-cli peers rm peer3
@@ -52,12 +52,12 @@ struct PeersCommand: AsyncParsableCommand {
 
         @OptionGroup var member: Member
 
-        @Flag(help: "Discard the peer's replicas, even the last replica of a shard.")
+        @Flag(help: "Discard the server's replicas, even the last replica of a shard.")
         var acceptLoss = false
 
         @Flag(
             help: """
-                Remove a drained peer even if its data then survives fewer server or zone failures \
+                Remove a drained server even if its data then survives fewer server or zone failures \
                 for lack of space.
                 """)
         var acceptWeaker = false
@@ -78,7 +78,7 @@ struct PeersCommand: AsyncParsableCommand {
     struct Drain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "drain",
-            abstract: "Stop placing shards on a peer and replicate its shards elsewhere.",
+            abstract: "Stop placing shards on a server and replicate its shards elsewhere.",
             discussion: """
                 A drain leaves a tenth of each target free for uploads. The command warns if it cannot finish.
 
@@ -101,7 +101,8 @@ struct PeersCommand: AsyncParsableCommand {
 
     struct Undrain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "undrain", abstract: "Cancel a drain and place shards on the peer again.",
+            commandName: "undrain",
+            abstract: "Cancel a drain and place shards on the server again.",
             discussion: """
                 Examples:
                   ingest-cli peers undrain peer3
@@ -116,7 +117,7 @@ struct PeersCommand: AsyncParsableCommand {
 
     /// The peer that a command is about.
     struct Member: ParsableArguments {
-        @Argument(help: "Peer name, ID, or at least the last 8 characters of the ID.")
+        @Argument(help: "Server name, ID, or at least the last 8 characters of the ID.")
         var peer: String
 
         @OptionGroup(title: "Service options") var service: ServiceOptions
@@ -140,7 +141,7 @@ extension ServiceClient {
     func peerID(_ text: String) async throws -> String {
         if (try? PeerID(text)) != nil { return text }
         guard let peer = try await peers().only(matching: text) else {
-            throw CommandOutcome(.local, "no peer matches '\(text)'; ingest-cli peers lists them")
+            throw CommandOutcome(.local, "no server matches '\(text)'; ingest-cli peers lists them")
         }
         return peer.id
     }
@@ -161,6 +162,6 @@ extension [PeerDocument] {
         guard found.count > 1 else { return found.first }
         let ids = found.map(\.id).joined(separator: ", ")
         throw CommandOutcome(
-            .local, "\(found.count) peers match '\(text)'; use the full ID: \(ids)")
+            .local, "\(found.count) servers match '\(text)'; use the full ID: \(ids)")
     }
 }

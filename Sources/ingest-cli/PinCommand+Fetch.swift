@@ -101,7 +101,7 @@ extension PinCommand {
 
     struct Jobs: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "jobs", abstract: "List the `pin add` jobs of one peer, oldest first.",
+            commandName: "jobs", abstract: "List the `pin add` jobs of one server, oldest first.",
             discussion: """
                 Examples:
                   ingest-cli pin jobs
@@ -155,7 +155,7 @@ extension PinCommand {
                 }
                 guard !matching.isEmpty else {
                     throw CommandOutcome(
-                        .refused, "this peer has no unfinished job for '\(job)'; see `pin jobs`")
+                        .refused, "this server has no unfinished job for '\(job)'; see `pin jobs`")
                 }
                 for found in matching {
                     let result = try await client.cancelFetch(found.id)

@@ -31,7 +31,7 @@ struct ReceiptCommand: AsyncParsableCommand {
     struct Get: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "get",
-            abstract: "Print a signed receipt that lists a root's shards and their peers.")
+            abstract: "Print a signed receipt that lists a root's shards and their servers.")
 
         @Argument(help: "Dataset or version, which the receipt then names, or a root CID.")
         var root: String
@@ -67,14 +67,14 @@ struct ReceiptCommand: AsyncParsableCommand {
             commandName: "verify",
             abstract: "Verify a receipt offline. Exits with code 4 if it is invalid.",
             discussion: """
-                A signature proves storage only if you trust the peer. With --peer, only the \
-                signatures of the listed peers count.
+                A signature proves storage only if you trust the server. With --peer, only the \
+                signatures of the listed servers count.
                 """)
 
         @Argument(help: "Receipt file; - for standard input.", completion: .file())
         var file: RawArgument
 
-        @Option(name: .customLong("peer"), help: "ID of a trusted peer. Repeatable.")
+        @Option(name: .customLong("peer"), help: "ID of a trusted server. Repeatable.")
         var known: [String] = []
 
         func run() async throws {

@@ -20,7 +20,7 @@ struct RecoveryCommand: AsyncParsableCommand {
             discussion: """
                 Fails while `ingest-cli health` lists versions or drafts that are on the disks but \
                 not in the state. The folder 'unknown' is never deleted. Run the command again for \
-                a peer that was down or joins later.
+                a server that was down or joins later.
 
                 Examples:
                   ingest-cli recovery finish
@@ -37,7 +37,7 @@ struct RecoveryCommand: AsyncParsableCommand {
             }
             for peer in result.unreachable {
                 Console.shared.printError(
-                    "warning: peer \(peer) is unreachable; if it returns, run this command again")
+                    "warning: server \(peer) is unreachable; if it returns, run this command again")
             }
             for disk in result.unseen ?? [] {
                 Console.shared.printError(

@@ -6,11 +6,11 @@ import ShardPlanner
 struct ScrubCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "scrub",
-        abstract: "Show or start the integrity check of one peer's shards.",
+        abstract: "Show or start the integrity check of one server's shards.",
         discussion: """
-            Each peer periodically reads and verifies its shards (see storage.scrub-rate and \
-            storage.scrub-period). Corrupt replicas are repaired from other peers. This command \
-            applies to the peer at --api and exits with code 4 if its last scrub found corruption.
+            Each server periodically reads and verifies its shards (see storage.scrub-rate and \
+            storage.scrub-period). Corrupt replicas are repaired from other servers. This command \
+            applies to the server at --api and exits with code 4 if its last scrub found corruption.
 
             Examples:
               ingest-cli scrub --start --wait

@@ -7,7 +7,7 @@ struct TokensCommand: AsyncParsableCommand {
         commandName: "tokens",
         abstract: "List, create, rotate and revoke cluster-wide access tokens.",
         discussion: """
-            These commands do not cover the tokens in a peer's api.token-file.
+            These commands do not cover the tokens in a server's api.token-file.
 
             Examples:
               ingest-cli tokens add read,ingest --name lab --expire-in 90d > lab.token
@@ -157,7 +157,7 @@ struct TokensCommand: AsyncParsableCommand {
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "rm", abstract: "Revoke a token on all peers.",
+            commandName: "rm", abstract: "Revoke a token on all servers.",
             discussion: "A name also revokes the predecessors that a rotation left valid.")
 
         @Argument(

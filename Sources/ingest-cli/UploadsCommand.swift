@@ -16,7 +16,7 @@ struct UploadsCommand: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "ls", abstract: "List the open uploads of all peers.")
+            commandName: "ls", abstract: "List the open uploads of all servers.")
 
         @OptionGroup(title: "Service options") var service: ServiceOptions
 

@@ -5,9 +5,9 @@ import IngestClient
 struct WorkersCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "workers",
-        abstract: "Show the backlog, progress and last error of one peer's background jobs.",
+        abstract: "Show the backlog, progress and last error of one server's background jobs.",
         discussion: """
-            This command applies to the peer at --api. Counts start at zero when its daemon starts.
+            This command applies to the server at --api. Counts start at zero when its daemon starts.
 
             Examples:
               ingest-cli workers

@@ -115,9 +115,9 @@ struct AllocateTests {
         #expect(shortfall.largestFreeByteCount == 70)
         #expect(
             error.description
-                == "shard of 60 bytes needs 2 peers or disks with enough free space, found 1 (others: 1 without enough space, "
+                == "shard of 60 bytes needs 2 servers or disks with enough free space, found 1 (others: 1 without enough space, "
                 + "1 draining, 1 down; largest free space after reservations and "
-                + "headroom: 70 bytes); delete data, add a peer or capacity, or lower the redundancy"
+                + "headroom: 70 bytes); delete data, add a server or a disk, or lower the redundancy"
         )
     }
 

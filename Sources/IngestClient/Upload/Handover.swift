@@ -62,7 +62,7 @@ struct CoordinatorWait {
             throw UploadStranded(upload: status.id)
         }
         return .refused(
-            ErrorDocument(.unavailable, "the peer that coordinates upload \(status.id) is down"))
+            ErrorDocument(.unavailable, "the server that coordinates upload \(status.id) is down"))
     }
 
     /// - Throws: A transient error, until the wait for these shards is over.
@@ -74,7 +74,7 @@ struct CoordinatorWait {
         shardsOfflineSince = since
         if isOver(after: since.duration(to: now), byteCount: offlineByteCount) { return }
         throw .refused(
-            ErrorDocument(.unavailable, "peers that hold shards of upload \(upload) are down"))
+            ErrorDocument(.unavailable, "servers that hold shards of upload \(upload) are down"))
     }
 
     private func isOver(after waited: Duration, byteCount: UInt64) -> Bool {

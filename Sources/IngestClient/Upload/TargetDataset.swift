@@ -48,7 +48,7 @@ extension UploadContext {
                 throw ClientError.refused(
                     ErrorDocument(
                         .upgradeRequired,
-                        "the option \(item.name) requires cluster version 3; upgrade every peer, or omit it"
+                        "the option \(item.name) requires cluster version 3; upgrade every server, or omit it"
                     ))
             }
             // The upload itself reports errors of the address or the token.

@@ -106,7 +106,7 @@ struct DryRun {
             return placement
         } catch let error as ClientError {
             guard case .unreachable = error else { throw error }
-            Console.shared.printError("ingest-cli: the plan omits peer allocations: \(error)")
+            Console.shared.printError("ingest-cli: the plan omits server allocations: \(error)")
             return PlannedPlacement()
         }
     }

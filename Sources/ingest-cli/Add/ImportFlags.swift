@@ -177,7 +177,7 @@ struct StorageFlags: ParsableArguments {
         help: "Minimum number of fragments for the upload to succeed, at least K+1. Default: K+M.")
     var erasureMin: Int?
 
-    @Option(help: "Restrict replicas to these peers (comma-separated peer IDs).")
+    @Option(help: "Restrict replicas to these servers (comma-separated server IDs).")
     var allocations: String?
 
     @OptionGroup var compression: CompressionFlag

@@ -7,7 +7,7 @@ struct AuditCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "audit", abstract: "Show who changed what, oldest first.",
         discussion: """
-            The trail covers versions, tags, locks, policies, drafts, tokens, peers and disks. An \
+            The trail covers versions, tags, locks, policies, drafts, tokens, servers and disks. An \
             admin token sees all entries, and any other token those of its owner.
 
             Examples:

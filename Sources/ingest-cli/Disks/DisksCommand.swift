@@ -22,7 +22,7 @@ struct DisksCommand: AsyncParsableCommand {
             commandName: "ls", abstract: "List disks with their state and usage.",
             discussion: """
                 A data directory that stores shards is listed as a disk. A disk is "down" while its \
-                peer is down or unreachable, and "failed" while its peer cannot use it.
+                server is down or unreachable, and "failed" while its server cannot use it.
 
                 Examples:
                   ingest-cli disks ls
@@ -162,7 +162,7 @@ struct DisksCommand: AsyncParsableCommand {
         @Argument(
             help: """
                 PEER:PATH, a path that only one disk has, an ID, or at least 8 characters from the \
-                start or end of an ID. A data directory has the name and ID of its peer.
+                start or end of an ID. A data directory has the name and ID of its server.
                 """)
         var disk: String
 

@@ -7,13 +7,13 @@ import PosixIO
 struct ImportCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "import",
-        abstract: "Make the peers fetch a bucket, URLs or a mounted directory into a dataset.",
+        abstract: "Make the servers fetch a bucket, URLs or a mounted directory into a dataset.",
         usage: """
             ingest-cli import [<options>] <source> <name/path>
             ingest-cli import [<options>] --urls <file> <name/path>
             """,
         discussion: """
-            The source is s3://BUCKET/PREFIX/, an HTTP URL, or file:///PATH/ as the peers see it. It \
+            The source is s3://BUCKET/PREFIX/, an HTTP URL, or file:///PATH/ as the servers see it. It \
             must be below a prefix in their import.sources. Its contents merge into the path, as one \
             new version. The import continues if this command exits.
 
@@ -76,7 +76,7 @@ struct ImportCommand: AsyncParsableCommand {
     @Flag(help: "Commit although objects have failed. Their previous versions stay.")
     var keepGoing = false
 
-    @Option(help: "Bytes per second that all peers together read from the source, e.g. 200MB.")
+    @Option(help: "Bytes per second that all servers together read from the source, e.g. 200MB.")
     var rate: String?
 
     @Flag(help: "Print the import's ID and exit; follow it with `imports watch`.")

@@ -148,7 +148,7 @@ struct ImportOutputFlags: ParsableArguments {
     private static func name(_ named: [ImportDocument.Omission], of count: Int, as verb: String) {
         for item in named { Console.shared.warn("\(verb) \(item.path): \(item.reason)") }
         if count > named.count {
-            Console.shared.warn("\(verb) \(count - named.count) more, which the peers' logs name")
+            Console.shared.warn("\(verb) \(count - named.count) more, which the servers' logs name")
         }
     }
 }

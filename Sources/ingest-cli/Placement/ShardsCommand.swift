@@ -25,11 +25,11 @@ struct ShardsCommand: AsyncParsableCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
-            abstract: "List the shards of a root, file or subtree and the peers that hold them.",
+            abstract: "List the shards of a root, file or subtree and the servers that hold them.",
             discussion: """
                 A terminal gets a summary by server and disk, and the shards that need attention.
 
-                In the list, a replica is marked "offline" ("lost" in a pipe) while its peer or disk is down, and "damaged" if its \
+                In the list, a replica is marked "offline" ("lost" in a pipe) while its server or disk is down, and "damaged" if its \
                 file is corrupt or missing. PEER:PATH names a disk. #N is the number of an erasure-coded fragment. With a path, \
                 BLOCKS and BYTES count only the blocks of that file or subtree.
 

@@ -69,7 +69,7 @@ extension StatusCommand {
         }
         throw CommandOutcome(
             .local,
-            "no peer matches '\(name)', nor does a host or a disk; "
+            "no server or disk matches '\(name)'; "
                 + (peers.haveDisks ? "ingest-cli disks" : "ingest-cli peers") + " lists them")
     }
 }

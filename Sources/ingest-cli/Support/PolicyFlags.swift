@@ -11,10 +11,10 @@ struct PolicyFlags: ParsableArguments {
                 + "back to replicas.", valueName: "K+M"))
     var erasure: String?
 
-    @Option(help: "Comma-separated IDs of the only peers that may hold replicas.")
+    @Option(help: "Comma-separated IDs of the only servers that may hold replicas.")
     var allocations: String?
 
-    @Flag(help: "Allow replicas on all peers.")
+    @Flag(help: "Allow replicas on all servers.")
     var noAllocations = false
 
     @Option(help: ArgumentHelp("Set a metadata entry; may be repeated.", valueName: "key=value"))

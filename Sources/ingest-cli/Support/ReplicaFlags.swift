@@ -9,12 +9,12 @@ struct ReplicaFlags: ParsableArguments {
 
     @Option(
         name: [.customLong("rmin"), .customLong("replication-min")], parsing: .unconditional,
-        help: "Minimum number of replicas, which an upload needs to succeed; -1 for every peer.")
+        help: "Minimum number of replicas, which an upload needs to succeed; -1 for every server.")
     var replicationMin: Int?
 
     @Option(
         name: [.customLong("rmax"), .customLong("replication-max")], parsing: .unconditional,
-        help: "Target number of replicas; -1 for every peer.")
+        help: "Target number of replicas; -1 for every server.")
     var replicationMax: Int?
 
     var minimum: Int? { replicationMin ?? copies }
@@ -27,7 +27,7 @@ struct ReplicaFlags: ParsableArguments {
                 "--copies sets both --rmin and --rmax; use it alone, or those two")
         }
         guard copies >= 1 || copies == -1 else {
-            throw ValidationError("--copies must be at least 1, or -1 for every peer")
+            throw ValidationError("--copies must be at least 1, or -1 for every server")
         }
     }
 }

@@ -14,7 +14,7 @@ enum OutputEncoding: String, ExpressibleByArgument, CaseIterable {
 struct ServiceOptions: ParsableArguments {
     @Option(
         help:
-            "Service URL, or the URLs of several peers separated by commas. Default: INGEST_API, or http://127.0.0.1:9094."
+            "Service URL, or the URLs of several servers separated by commas. Default: INGEST_API, or http://127.0.0.1:9094."
     )
     var api: String?
 
@@ -55,7 +55,8 @@ struct ServiceOptions: ParsableArguments {
             await client.stayWithOnePeer()
             // A token that may not read the name can still have the scope of the command.
             let name = (try? await client.identity()).map { peerText($0.id, $0.peername) + " at " }
-            Console.notify("using peer \(name ?? "at ")\(client.address)")
+            let noun = Console.shared.errorIsTerminal ? "server" : "peer"
+            Console.notify("using \(noun) \(name ?? "at ")\(client.address)")
             return try await body(client)
         }
     }

@@ -14,9 +14,9 @@ struct VerifyCommand: AsyncParsableCommand {
         discussion: """
             Downloads all blocks under the root, checks each against its CID and checks that every \
             link resolves. It continues past failures and names the affected paths. The exit code is 4 \
-            for corrupt or missing blocks, and 2 if blocks are only on unreachable peers.
+            for corrupt or missing blocks, and 2 if blocks are only on unreachable servers.
 
-            By default any intact replica satisfies the check. Use --from to check one peer.
+            By default any intact replica satisfies the check. Use --from to check one server.
 
             Examples:
               ingest-cli verify photos
@@ -32,7 +32,7 @@ struct VerifyCommand: AsyncParsableCommand {
     @Option(help: "Verify only this many randomly chosen blocks per root.")
     var sample: Int?
 
-    @Option(help: "Verify only the replicas and fragments on this peer (name or ID).")
+    @Option(help: "Verify only the replicas and fragments on this server (name or ID).")
     var from: String?
 
     @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
@@ -171,7 +171,7 @@ struct VerifyCommand: AsyncParsableCommand {
             let remedy =
                 from == nil
                 ? "add the content again from its source, with --no-base, or repeat its import"
-                : "the cluster repairs these files if the other peers have intact data"
+                : "the cluster repairs these files if the other servers have intact data"
             throw CommandOutcome(
                 .verificationFailed,
                 "\(report.root): \(report.cids(.damaged).count) damaged and \(report.cids(.missing).count) missing "
@@ -390,7 +390,7 @@ private struct NoCopies: Error, CustomStringConvertible {
     var description: String {
         let others =
             holders.isEmpty
-            ? "" : "; peers with replicas: \(holders.sorted().joined(separator: ", "))"
-        return "peer '\(peer)' holds no replicas to verify\(others)"
+            ? "" : "; servers with replicas: \(holders.sorted().joined(separator: ", "))"
+        return "server '\(peer)' holds no replicas to verify\(others)"
     }
 }

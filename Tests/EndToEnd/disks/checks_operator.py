@@ -137,7 +137,7 @@ def small_writes_succeed_while_the_code_lacks_a_host(bench):
         expect(set(keys := s3.objects('data')) == {'large', 'object'}, 'the keys are %s', keys)
         other = source(bench, 'other', random_bytes(2, LARGE))
         _, error = client.run('put', '--retry-for', '1s', other, 'data/', status=REFUSED)
-        expect('needs 3 peers' in error, 'the error is %s', error)
+        expect('needs 3 servers' in error, 'the error is %s', error)
 
 
 CHECKS = [

@@ -186,8 +186,9 @@ def upload_sixteen(bench, cluster, root, kept, shard_size, other_reason=None):
 
 def expect_refused_before_a_shard(message, shard_size):
     """It must be the room for a whole new shard that lacked, not room for one that was under way, nor a disk."""
-    found = re.match(r'shard of (\d+) bytes needs (\d+) peers? or disks? with enough free space, found (\d+) ', message)
-    expect(found and int(found[1]) > shard_size and int(found[3]) < int(found[2]), 'refused for: %s', message)
+    found = re.match(r'shard of ([\d.]+) (bytes|KiB|MiB) needs (\d+) servers? or disks? .* found (\d+) ', message)
+    size = found and float(found[1]) * {'bytes': 1, 'KiB': 1 << 10, 'MiB': 1 << 20}[found[2]]
+    expect(found and size >= shard_size and int(found[4]) < int(found[3]), 'refused for: %s', message)
 
 
 class FreeSpaceWatch(threading.Thread):
