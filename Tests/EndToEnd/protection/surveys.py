@@ -90,6 +90,27 @@ def find_weakening(before, after, destroyed=(), compares_roots=True):
     return None
 
 
+def keep_retained_layouts(api, before, after, position):
+    """A second upload of a root may have another form. The root then keeps its previous layout, which no table
+    lists, until the new one is converted. This puts that layout into the later survey, which began at a
+    position of the log."""
+
+    def is_converting(cid, root):
+        form, files = after.shards[cid].users[root], after.shards[cid].files
+        return sum(file.form.needed == form.needed for file in files) < form.count
+
+    for root in before.roots.keys() & after.roots.keys():
+        (_, old_cids), (form, new_cids) = before.roots[root], after.roots[root]
+        if old_cids == new_cids or not any(is_converting(cid, root) for cid in new_cids):
+            continue
+        if all(api.request('GET', f'/shards/{cid}/why').status == 200 for cid in old_cids):
+            after.roots[root] = form, old_cids
+            for cid in old_cids:
+                after.shards.setdefault(cid, before.shards[cid])
+        elif _position_of(api) != position:
+            raise Unsteady('a layout was released')
+
+
 def take_survey(api):
     sites, members = _read_disks(api)
     survey = Survey(members, {}, {})
@@ -243,7 +264,10 @@ class Watch:
             raise Unsteady('the server lags behind the previous survey')
         if start == self._start:
             return
-        survey, end = take_survey(api), _position_of(api)
+        survey = take_survey(api)
+        if self._survey:
+            keep_retained_layouts(api, self._survey, survey, start)
+        end = _position_of(api)
         if self._survey and (found := find_weakening(self._survey, survey, self._destroyed, self._compares_roots)):
             self._failure = self._failure or CheckFailed(found)
         self._survey, self._start, self._end = survey, start, end
