@@ -124,7 +124,7 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
                 neededByteCount: needed, copies: copies, freeByteCount: free
             ).description
         case .noSpaceToExtend(let peer, let needed, let free):
-            "server or disk \(peer) has \(ByteCountText.text(free)) free, but the shard needs "
+            "peer \(peer) has \(ByteCountText.text(free)) free, but the shard needs "
                 + "\(ByteCountText.text(needed)) more; delete data, or add a server or a disk"
         case .weakerPlacement:
             "for lack of space, the data would not survive the loss of a server or zone, and "

@@ -109,7 +109,7 @@ final class PeerCallHandler: ChannelDuplexHandler {
             guard !isWriting, exchange?.isSent == false, exchange?.response?.isRefusal != true,
                 let batch = takeBatch(context)
             else { return }
-            write(batch, context)
+            send(batch, context)
         }
         context.eventLoop.assumeIsolated().execute { self.sendBody() }
     }
@@ -132,7 +132,7 @@ final class PeerCallHandler: ChannelDuplexHandler {
         }
     }
 
-    private func write(_ batch: PieceQueue.Batch, _ context: ChannelHandlerContext) {
+    private func send(_ batch: PieceQueue.Batch, _ context: ChannelHandlerContext) {
         var parts = batch.pieces.map { HTTPClientRequestPart.body(.byteBuffer($0)) }
         if batch.isLast { parts.append(.end(nil)) }
         guard let last = parts.popLast() else { preconditionFailure("a batch is never empty") }
