@@ -18,7 +18,7 @@ const offsetOf = (upload) => upload.offset ?? upload.received;
 const uploadColumns = (peers) => ({
   name: { title: "Name", content: (upload) => upload.name || short(upload.id) },
   coordinator: {
-    title: "Coordinator", isOptional: true,
+    title: "Server", isOptional: true,
     content: (upload) => link(address({ page: "peers", peer: upload.coordinator }), peerName(peers, upload.coordinator), { "data-key": upload.id }),
   },
   received: {

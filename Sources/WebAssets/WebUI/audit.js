@@ -2,7 +2,7 @@
 import { get } from "./api.js";
 import { columnTable, pageLinks } from "./columns.js";
 import { element, empty, joined, link, make, note, renderLoaded } from "./dom.js";
-import { actor, exactDate, number, short } from "./format.js";
+import { actor, bytes, exactDate, number, short } from "./format.js";
 import { use } from "./resources.js";
 import { address, changed, datasetFields, isDotSegment, navigate, view } from "./view.js";
 
@@ -16,7 +16,7 @@ const COLUMNS = {
     title: "Action", isWrapped: true,
     content: (entry) => [
       make("strong", {}, entry.action), versions(entry),
-      Object.entries(entry.details).map(([name, value]) => make("div", { class: "note brief", title: value }, `${name}: `, make("bdi", {}, value))),
+      Object.entries(entry.details).map(([name, value]) => make("div", { class: "note brief", title: value }, `${name}: `, make("bdi", {}, detailText(name, value)))),
     ],
   },
   dataset: {
@@ -34,6 +34,9 @@ const COLUMNS = {
     ],
   },
 };
+
+/** The trail records a size as a plain number, which the tooltip shows. */
+const detailText = (name, value) => (/_(size|bytes)$/.test(name) && /^\d+$/.test(value) ? bytes(Number(value)) : value);
 
 let shownFilter = null;
 

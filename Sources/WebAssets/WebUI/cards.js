@@ -1,7 +1,7 @@
 // Cards of servers and peers, with their capacity, their disks and the controls of the failure preview.
 import { link, make, render } from "./dom.js";
 import { bytes, counted } from "./format.js";
-import { isPreviewed, serversOf, space, togglePreview, usableSpace } from "./servers.js";
+import { isPreviewed, serversOf, space, stateName, togglePreview, usableSpace } from "./servers.js";
 import { address, scenario, view } from "./view.js";
 
 /** With more disks in the cluster, their tiles are small and have no text. */
@@ -53,7 +53,7 @@ function peerCard(peer) {
     link(address({ page: "peers", peer: peer.id, ...scenario() }), peer.name,
       { "data-key": peer.id, "aria-current": String(view.peer === peer.id) }),
     usageBar(peer.storage),
-    peer.state === "up" ? `${bytes(usableSpace(peer))} free, raw` : make("strong", { class: "alarm" }, peer.state),
+    peer.state === "up" ? `${bytes(usableSpace(peer))} free, raw` : make("strong", { class: "alarm" }, stateName(peer)),
     peer.maintenance_until && " · maintenance",
     peer.isVoter && " · voter",
     peer.storage.failed_disks > 0 && [" · ", make("strong", { class: "alarm" }, counted(peer.storage.failed_disks, "failed disk"))],
@@ -64,7 +64,7 @@ function peerCard(peer) {
 /** Tiles are no tab stops; the table of a peer's disks has the same controls. */
 function diskTile(disk) {
   const { share, level } = space(disk);
-  const label = `${disk.name}: ${disk.state}, ${usageText(disk)}`;
+  const label = `${disk.name}: ${disk.spare ? "drained" : disk.state}, ${usageText(disk)}`;
   const attributes = {
     class: `disk ${disk.state} ${level}`, style: `--share: ${Math.min(100, share * 100)}%`, title: label, "aria-label": label,
     "data-key": `disk ${disk.id}`, tabindex: -1, "aria-pressed": String(isPreviewed([disk.id])),

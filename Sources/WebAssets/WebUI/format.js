@@ -1,14 +1,16 @@
 // Formats and compares values for display.
 
-const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
 
+/** "64 MiB" or "2.8 MiB". It truncates like `ByteCountText`, so that terminals show the same figures. */
 export function bytes(count) {
-  let unit = 0;
-  while (count >= 1024 && unit < UNITS.length - 1) {
-    count /= 1024;
+  let [unit, size] = [0, 1];
+  while (count >= 1024 * size && unit < UNITS.length - 1) {
+    size *= 1024;
     unit += 1;
   }
-  return `${unit === 0 || count >= 100 ? Math.round(count) : count.toFixed(1)} ${UNITS[unit]}`;
+  const tenths = unit === 0 ? 0 : Math.min(9, Math.floor(count % size / Math.floor(size / 10)));
+  return `${Math.floor(count / size)}${tenths ? `.${tenths}` : ""} ${UNITS[unit]}`;
 }
 
 export const number = (count) => count.toLocaleString("en");
@@ -62,6 +64,13 @@ export const tolerance = ({ zones, hosts, disks }) => [[zones, "zone"], [hosts, 
 export function latency(microseconds) {
   const tenths = Math.max(1, Math.floor(microseconds / 100));
   return `${tenths < 100 ? (tenths / 10).toFixed(1) : Math.floor(tenths / 10)} ms`;
+}
+
+/** "one:9096", as in the settings, for "/dns/one/tcp/9096". */
+export function endpoint(multiaddress) {
+  const [, kind, host, , port, ...rest] = multiaddress.split("/");
+  if (!port || rest.length > 0) return multiaddress;
+  return `${kind === "ip6" ? `[${host}]` : host}:${port}`;
 }
 
 /** "replica", "data" or "parity". */

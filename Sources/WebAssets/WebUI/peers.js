@@ -3,11 +3,11 @@ import { get } from "./api.js";
 import { previewBox, showServerCards, usageBar } from "./cards.js";
 import { columnTable } from "./columns.js";
 import { cell, element, facts, failure, link, make, note, render, renderLoaded, table } from "./dom.js";
-import { bytes, counted, date, latency, number, peerName, tolerance } from "./format.js";
+import { bytes, counted, date, endpoint, latency, number, peerName, tolerance } from "./format.js";
 import { useHealth } from "./health.js";
 import { showRepair } from "./repair.js";
 import { use } from "./resources.js";
-import { peerNoun, serversOf, space, usableSpace, useDisks } from "./servers.js";
+import { peerNoun, serversOf, space, stateName, usableSpace, useDisks } from "./servers.js";
 import { address, scenario, setView, view } from "./view.js";
 
 const DISK_COLUMNS = {
@@ -21,7 +21,7 @@ const DISK_COLUMNS = {
   state: { title: "State", content: (disk) => make("span", { class: `badge ${disk.state}` }, disk.spare ? "drained" : disk.state) },
   usage: { title: "Usage", isOptional: true, content: usageBar },
   used: { title: "Used", isNumber: true, content: (disk) => bytes(disk.used_bytes) },
-  capacity: { title: "Capacity", isNumber: true, isOptional: true, content: (disk) => bytes(disk.capacity_bytes) },
+  capacity: { title: "Size", isNumber: true, isOptional: true, content: (disk) => bytes(disk.capacity_bytes) },
   files: { title: "Files", isNumber: true, isOptional: true, content: (disk) => number(disk.files) },
   repair: {
     title: "To rewrite", help: "Files that repair or a drain still has to write elsewhere", isNumber: true, isOptional: true,
@@ -98,11 +98,11 @@ function details(peer, noun) {
     make("div", { class: "bar" }, make("h3", {}, peer.name), make("code", { class: "note" }, peer.id),
       link(address({ page: "pins", peer: peer.id, ...scenario() }), `Pins on this ${noun}`, { class: "push" })),
     facts({
-      "State": peer.state + (peer.isVoter ? ", voter" : ""), "Zone": peer.zone, "Server": peer.storage.host !== peer.name && peer.storage.host,
+      "State": stateName(peer) + (peer.isVoter ? ", voter" : ""), "Zone": peer.zone, "Server": peer.storage.host !== peer.name && peer.storage.host,
       "Maintenance until": peer.maintenance_until && date(peer.maintenance_until),
       "Disks": peer.storage.disks && number(peer.storage.disks),
-      "Capacity": bytes(capacity), "Used": bytes(used), "Reserved": bytes(reserved), "Free": bytes(free),
-      "Headroom": headroom && bytes(headroom), "Version": peer.version, "Addresses": peer.addresses?.join(", "),
+      "Raw size": bytes(capacity), "Raw used": bytes(used), "Reserved": bytes(reserved), "Raw free": bytes(free),
+      "Headroom": headroom && bytes(headroom), "Version": peer.version, "Addresses": peer.addresses?.map(endpoint).join(", "),
     }),
     peer.disks.length > 0 && !view.at && make("div", { class: "rows" }, columnTable(DISK_COLUMNS, peer.disks)),
   ];

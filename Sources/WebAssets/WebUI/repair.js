@@ -22,7 +22,8 @@ export function showRepair(id, peers, isShownWhenIdle) {
 function progress({ total, unavailable, under_replicated: degraded, misplaced }, repair, disks, isRestricted) {
   const complete = total - unavailable - degraded;
   return [
-    total > 0 && make("progress", { max: total, value: complete, "aria-label": "Shards with full redundancy" }),
+    // A drain leaves every shard complete, and a full bar would suggest that it has finished.
+    complete < total && make("progress", { max: total, value: complete, "aria-label": "Shards with full redundancy" }),
     facts({
       "Shards with full redundancy": `${number(complete)} of ${number(total)}`,
       "Under-replicated": degraded && number(degraded),
@@ -30,7 +31,7 @@ function progress({ total, unavailable, under_replicated: degraded, misplaced },
       "Unavailable": unavailable && make("strong", { class: "alarm" }, number(unavailable)),
       "Left to write": repair && `${bytes(repair.bytes)} in ${counted(repair.files, "file")}`,
       "Rate": repair?.bytes_per_second && `${bytes(repair.bytes_per_second)}/s`,
-      "Time left": repair?.remaining_seconds != null && `about ${roughDuration(repair.remaining_seconds)}`,
+      "Time left": repair?.remaining_seconds != null && `about ${roughDuration(Math.max(1, repair.remaining_seconds))}`,
     }),
     disks.length > 0 && note("Files to rewrite: ", joined(disks.slice(0, DISK_LIMIT).map((disk) =>
       [link(address({ page: "peers", peer: disk.peer }), disk.name, { "data-key": disk.id }), ` (${number(disk.repair_files)})`])),

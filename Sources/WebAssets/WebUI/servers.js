@@ -56,6 +56,9 @@ export const serversOf = (peers) => [...Map.groupBy(peers, (peer) => peer.storag
 /** A peer is called a server, unless a server runs several. */
 export const peerNoun = (peers) => (serversOf(peers).length < peers.length ? "peer" : "server");
 
+/** As on terminals, a server whose drain is complete is "drained". */
+export const stateName = (peer) => (peer.state === "draining" && peer.storage.spare ? "drained" : peer.state);
+
 /** What placement views depend on. Capacity is left out because it changes constantly. */
 export const peerKeys = (peers) => peers.map((peer) =>
   [peer.id, peer.name, peer.storage.host, peer.isGone, peer.disks.map((disk) => [disk.id, disk.path, disk.isGone])]);

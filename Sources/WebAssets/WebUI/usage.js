@@ -28,7 +28,7 @@ export function showUsage(peers) {
   const sum = (value) => peers.reduce((total, peer) => total + value(peer), 0);
   const storage = Object.fromEntries(["capacity_bytes", "used_bytes", "reserved_bytes"]
     .map((name) => [name, sum((peer) => peer.storage[name])]));
-  const { capacity, used, share } = space(storage);
+  const { capacity, used, share, free: allFree } = space(storage);
   const free = sum(usableSpace);
   const { value: report, error } = useHealth();
   // Raw space can be free although nothing fits, and only an operator can act on it.
@@ -37,7 +37,10 @@ export function showUsage(peers) {
     report?.capacity ? whatFits(report.capacity) : error && note("What fits is unknown, because the health report is not available."),
     showsRaw && [
       usageBar(storage),
-      facts({ "Raw size": bytes(capacity), "Raw used": `${bytes(used)} (${Math.floor(share * 100)}%)`, "Raw free": bytes(free) }),
+      facts({
+        "Raw size": bytes(capacity), "Raw used": `${bytes(used)} (${Math.floor(share * 100)}%)`,
+        [free < allFree ? "Raw free on disks that are up" : "Raw free"]: bytes(free),
+      }),
     ],
   ]);
   const owners = use("usage", () => list("/usage")).value ?? [];

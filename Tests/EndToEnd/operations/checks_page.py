@@ -13,12 +13,11 @@ from nginx import PREFIX, nginx
 
 
 def in_words(count):
-    """Bytes as the page writes them."""
-    unit = 0
-    while count >= 1024 and unit < 5:
-        count, unit = count / 1024, unit + 1
-    number = '%d' % int(count + 0.5) if unit == 0 or count >= 100 else '%.1f' % count
-    return '%s %s' % (number, ('B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB')[unit])
+    """A size as the web UI and the client write it: truncated to one decimal."""
+    unit = max(0, count.bit_length() - 1) // 10
+    whole, rest = divmod(count, 1024 ** unit)
+    tenths = min(9, rest // (1024 ** unit // 10)) if unit else 0
+    return f'{whole}.{tenths}'.removesuffix('.0') + ' ' + ('bytes', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB')[unit]
 
 
 def counted(number, noun):
@@ -46,12 +45,13 @@ def shows_the_apis_figures(page, peer, member):
     figures = '%s used, %s reserved, %s free of %s' % (in_words(used), in_words(reserved), free, in_words(capacity))
     if headroom := storage.get('headroom_bytes'):
         figures += ', %s headroom' % in_words(headroom)
+    state = 'drained' if storage['state'] == 'draining' and storage.get('spare') else storage['state']
     title, text, has_headroom = page.run('''
         const tank = document.querySelector(`#peers [data-peer="${arguments[0]}"]`);
         return [tank.title, tank.innerText, tank.querySelector(".headroom") != null];''', member)
     return (
         title == member + '\n' + figures and has_headroom == bool(headroom) and name in text
-        and (free + ' free' if storage['state'] == 'up' else storage['state']) in text)
+        and (free + ' free' if state == 'up' else state) in text)
 
 
 def expect_value(read, wanted):
@@ -255,13 +255,13 @@ def a_browser_upload_reports_errors_cancels_and_resumes(bench):
         page.expect_text('#upload-status', 'did not complete', 'free')
 
         start(small, 100_000)
-        page.expect_text('#upload-status', 'of 3.0 MiB sent')
+        page.expect_text('#upload-status', 'of 3 MiB sent')
         page.click('#upload-cancel')
         page.expect_text('#upload-status', 'cancelled')
         expect(not daemon.api.get_lines('/uploads'), 'the cancelled upload is still open')
 
         start(small, MIB // 2)
-        page.expect_text('#upload-status', 'MiB of 3.0 MiB sent')
+        page.expect_text('#upload-status', 'MiB of 3 MiB sent')
         page.picture('uploading')
         daemon.kill()
         page.expect_text('#upload-status', 'Retrying')

@@ -52,7 +52,7 @@ def previews_show_content_and_keep_it_inert(bench):
         for name, text in (
                 ('page.html', MARKUP), ('drawing.svg', '<svg onload'), ('fake.png', 'not a valid image'),
                 ('blob', 'binary'), ('empty', 'is empty'), ('long.tsv', 'first 100 rows'),
-                ('long.txt', 'first 128 KiB of 195 KiB')):
+                ('long.txt', 'first 128 KiB of 195.3 KiB')):
             page.click(f'[data-key="entry {name}"]')
             page.expect_text('#content', name, text)
         expect(page.text('#content pre').endswith('éé'), 'the text ends in a broken character')
@@ -137,7 +137,7 @@ def the_activity_page_follows_an_import(bench):
 
         page.open(daemon.api.url + '/ui/#page=activity')
         slow = start('name=slow&rate=1024')
-        page.expect_text('#imports', 'slow', source, 'fetching', 'of 4.0 MiB', '0 of 1 object')
+        page.expect_text('#imports', 'slow', source, 'fetching', 'of 4 MiB', '0 of 1 object')
         page.expect_fit('import')
         change(daemon.api, 'DELETE', '/imports/' + slow)
         start('name=fast')

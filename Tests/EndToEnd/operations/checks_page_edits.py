@@ -177,7 +177,7 @@ def replacing_and_other_redundancy_are_explicit(bench):
 def a_team_sees_its_health_and_what_fits(bench):
     with team_page(bench) as (page, _, other):
         page.expect_text('#health', 'healthy')
-        page.expect_text('#space', 'Your quota limits this', '8.0 MiB')
+        page.expect_text('#space', 'Your quota limits this', '8 MiB')
         expect('Raw' not in page.text('#space'), 'a team is shown raw space: %s', page.text('#space'))
         page.expect_fit('team')
         page.click('#navigation [data-key="activity"]')
