@@ -131,6 +131,7 @@ extension PinCommand {
         let shardSize =
             Console.shared.outputIsTerminal
             ? ByteCountText.text(Int(clamping: pin.shardSize)) : "\(pin.shardSize)"
+        let holders = Console.shared.outputIsTerminal ? "servers" : "peers"
         let rows: [(label: String, value: String)] = [
             ("cid", pin.cid),
             ("type", pin.type.rawValue),
@@ -138,7 +139,7 @@ extension PinCommand {
             ("erasure", pin.erasure ?? ""),
             ("copies", pin.erasure == nil ? copies : ""),
             ("allocations", pin.userAllocations.joined(separator: " ")),
-            ("peers", pin.allocations.joined(separator: " ")),
+            (holders, pin.allocations.joined(separator: " ")),
             ("shard size", pin.shardSize == 0 ? "" : shardSize),
             ("reference", pin.reference ?? ""),
             ("created", "\(pin.timestamp)"),

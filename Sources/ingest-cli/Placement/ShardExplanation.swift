@@ -91,6 +91,9 @@ struct ShardExplanation {
             (file.fragment.map { "#\($0)" } ?? "replica")
                 + (file.state == "stored" ? "" : file.state == "lost" ? " (offline)" : " (damaged)")
         }
-        return (held + [verdicts[id]].compactMap(\.self)).joined(separator: ", ")
+        let text = (held + [verdicts[id]].compactMap(\.self)).joined(separator: ", ")
+        // A surplus file is deleted without a new decision, as after a cancelled drain.
+        let wasHolder = text.hasPrefix("chosen for the new file") || text.hasPrefix("keeps the")
+        return files[id] == nil && wasHolder ? text + "; it has no file now" : text
     }
 }

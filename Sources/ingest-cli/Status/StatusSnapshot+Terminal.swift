@@ -6,8 +6,14 @@ extension StatusSnapshot {
     /// `nil` for a daemon that has no health summary.
     var clusterLines: [String]? {
         guard let report, let summary = report.summary else { return nil }
+        // Such a problem states the refusal itself, with its reason.
+        let repeatsRefusal =
+            summary.uploads.isCritical
+            && summary.causes.first?.message.contains("with default options are rejected") == true
+        let verdict = Self.verdict(of: report, summary, isRestricted: isRestricted)
+        let answer: [String] = repeatsRefusal ? Self.wrapped([verdict]) : answerLines
         let sections = [
-            answerLines, HealthText(causesOf: Self.withoutSelfReference(summary)).lines,
+            answer, HealthText(causesOf: Self.withoutSelfReference(summary)).lines,
             isRestricted ? [] : ServerTable(peers).lines, Self.usageTable(usage)?.shownLines ?? [],
             isRestricted ? [] : Self.wrapped(Self.activity(in: report)),
         ]
