@@ -1,7 +1,9 @@
 """Runs the manual's transcripts on a terminal of 80 columns, and compares the output.
 
-`REWRITE_TRANSCRIPTS=1` replaces those that are compared exactly with the real output.
+`REWRITE_TRANSCRIPTS=1` replaces them with the real output; use optimized programs, because some show durations. A last
+line `…` stands for the rest of the output.
 """
+import contextlib
 import os
 import re
 import shlex
@@ -9,7 +11,7 @@ import shlex
 from catalog import mark
 from cluster import MIB, expect_in_time
 from cluster_version import expect_newest_version
-from daemon import expect
+from daemon import CheckFailed, expect
 from disks.servers import Disk, Servers, server
 from forms import random_bytes
 from imports.sources import settings as import_settings
@@ -20,10 +22,30 @@ from ports import free_port
 VOLATILE = r'\d{4}-\d\d-\d\dT[\d:.]+Z| in [\d.]+ s\b|:\d{4,5}\b|sent [\d.]+ \w+|\d+ shards?\b|[\d.]+ ms'
 # In a view of a placement, also the numbers, the CIDs, the cells, the names of servers and plurals.
 PLACED = VOLATILE + r'|(?<![a-z])\d[\d.]*( bytes| [KMG]iB)?|bafy\w+|events and |[█▌·■◆]+|\b(one|two|three|is|are)\b'
+# The note that the disks of a check share a file system.
+SHARED_DISKS = r'(?m)^note: disks .*\n( {6}.*\n)*'
+IS_REWRITING = bool(os.environ.get('REWRITE_TRANSCRIPTS'))
 
 
 def masked(text, pattern):
     return [' '.join(re.sub(pattern, ' ', line).split()) for line in text.splitlines()]
+
+
+def unwrapped(text):
+    """Joins the lines of a paragraph, whose breaks depend on the length of its figures."""
+    return re.sub(r'(?m)^([A-Z].{68,}[a-z])\n(?=[a-z\d])', r'\1 ', text)
+
+
+def abridged(real, shown):
+    """Cuts the real output where the transcript ends with `…`."""
+    if not shown.endswith('\n…\n'):
+        return real
+    return ''.join(real.splitlines(keepends=True)[:shown.count('\n') - 1]) + '…\n'
+
+
+def rewrite(page, shown, real):
+    path = REPOSITORY / page
+    path.write_text(path.read_text().replace(shown, real))
 
 
 class Transcripts:
@@ -41,24 +63,33 @@ class Transcripts:
     def expect(self, page, command):
         """The transcript that begins with `command` must be the real one."""
         shown, real = self._run(page, command)
-        if os.environ.get('REWRITE_TRANSCRIPTS'):
-            path = REPOSITORY / page
-            path.write_text(path.read_text().replace(shown, real))
+        if IS_REWRITING:
+            rewrite(page, shown, abridged(real, shown))
             return
-        expect(masked(shown, VOLATILE) == masked(real, VOLATILE), '%s shows:\n%s\nbut it is:\n%s', page, shown, real)
+        expect(masked(shown, VOLATILE) == masked(abridged(real, shown), VOLATILE),
+               '%s shows:\n%s\nbut it is:\n%s', page, shown, real)
 
-    def expect_form(self, page, command):
+    def expect_form(self, page, command, mask=PLACED):
         """For output that depends on the placement: each of its lines must occur, apart from the figures."""
+        shown = real = None
+
         def find():
+            nonlocal shown, real
             shown, real = self._run(page, command)
-            missing = set(masked(shown, PLACED)) - {*masked(real, PLACED), '…'}
+            missing = set(masked(unwrapped(shown), mask)) - {*masked(unwrapped(real), mask), '…'}
             return f'{page} shows {missing}, but it is:\n{real}' if missing else None
-        expect_in_time(find)
+        if not IS_REWRITING:
+            expect_in_time(find)
+            return
+        # The cluster may still be on its way to the state that the transcript shows.
+        with contextlib.suppress(CheckFailed):
+            expect_in_time(find)
+        rewrite(page, shown, abridged(real, shown))
 
     def _run(self, page, command):
         shown = next(text for text in examples(page, None, ['console']) if text.startswith('$ ' + command))
         real = ''.join(f'$ {line}\n{self._on_terminal(line)}' for line in re.findall(r'(?m)^\$ (.*)', shown))
-        return shown, real
+        return shown, re.sub(SHARED_DISKS, '', real)
 
     def _on_terminal(self, line):
         for shown, real in self.replacements.items():
@@ -74,10 +105,10 @@ def photos(directory):
     return images | {f'{directory}/notes.txt': notes}
 
 
-def three_servers(bench, disks, sizes, **settings):
+def three_servers(bench, disks, sizes, environment=None, **settings):
     cluster = Servers(bench, peers=0, **settings)
     for name, count, size in zip(('one', 'two', 'three'), disks, sizes, strict=True):
-        peer = cluster.make_peer(name, '--capacity', size, host=name)
+        peer = cluster.make_peer(name, '--capacity', size, host=name, environment=environment)
         (mounts := cluster.directory / f'{name}-disks').mkdir()
         peer.disks = [Disk(mounts / f'd{number + 1}') for number in range(count)]
         cluster.peers.append(peer)
@@ -121,14 +152,24 @@ def the_transcripts_of_one_server_are_real(bench):
 
 @mark('ci')
 def the_transcripts_of_a_placement_are_real(bench):
-    with three_servers(bench, [2, 3, 3], ['10MiB', '64MiB', '64MiB'], erasure='4+2') as cluster:
+    page, environment = 'docs/guides/placement.md', {'INGESTD_CLUSTER_SHARD_SIZE': '4MiB'}
+    with three_servers(bench, [2, 3, 3], ['10MiB', '64MiB', '64MiB'], environment, erasure='4+2') as cluster:
         manual = Transcripts(bench, cluster.peers[0])
         manual.write({f'photos/{number}.jpg': random_bytes(number, 3 * MIB) for number in range(16)})
+        manual.expect_form(page, 'ingest-cli add --dry-run')
         manual.shell.run('ingest-cli add --streams 1 --shard-size 4MiB --name photos photos')
         for command in 'shards photos\n', 'shards photos --map':
-            manual.expect_form('docs/guides/placement.md', 'ingest-cli ' + command)
+            manual.expect_form(page, 'ingest-cli ' + command)
+        # The allocator chooses among equal disks.
+        manual.expect_form(page, 'ingest-cli shards why', PLACED + r'|\bd\d\b')
+
+
+@mark('ci')
+def the_transcript_of_sizing_a_cluster_is_real(bench):
+    with bench.daemon('--name', 'laptop') as daemon:
+        Transcripts(bench, daemon).expect('docs/operations/sizing.md', 'ingest-cli capacity')
 
 
 CHECKS = [
     the_transcripts_of_a_dataset_and_its_cluster_are_real, the_transcripts_of_one_server_are_real,
-    the_transcripts_of_a_placement_are_real]
+    the_transcripts_of_a_placement_are_real, the_transcript_of_sizing_a_cluster_is_real]
