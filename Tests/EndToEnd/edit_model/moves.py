@@ -104,7 +104,10 @@ class Moves:
             outage, name = self._disk_outage(absent), absent.path.name
         with self._extra_dataset(erasure='4+2'):
             with outage:
-                self._service.cli('disks', 'drain', disk.id)
+                # A lock refuses it if the servers that are up would have too few disks.
+                _, error = self._service.cli('disks', 'drain', disk.id, status=(DONE, REFUSED))
+                if 'is locked' not in error:
+                    self._service.cli('disks', 'drain', disk.id)
                 self._let_jobs_run()
                 self._try_to_remove(disk)
             self._sequence.writes.put(dataset)
