@@ -4,6 +4,7 @@ const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
 
 /** "64 MiB" or "2.8 MiB". It truncates like `ByteCountText`, so that terminals show the same figures. */
 export function bytes(count) {
+  if (count === 1) return "1 byte";
   let [unit, size] = [0, 1];
   while (count >= 1024 * size && unit < UNITS.length - 1) {
     size *= 1024;

@@ -46,7 +46,8 @@ def a_dataset_page_shows_versions_changes_drafts_and_policy(bench):
         plain = add(api, [Entry('f', b'plain')]).root
 
         page.open(api.url + '/ui/')
-        expect_value(lambda: [row[:6] for row in rows(page, '#datasets')], [['climate', '1', 'draft,', '1', 'B', '2']])
+        listed = [['climate', '1', 'draft,', '1', 'byte', '2']]
+        expect_value(lambda: [row[:6] for row in rows(page, '#datasets')], listed)
         page.expect_fit('datasets')
         page.press('#datasets td a', 'ENTER')
         page.expect_text('#dataset-state', 'Version 2', 'latest')
