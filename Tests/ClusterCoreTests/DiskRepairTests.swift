@@ -70,7 +70,7 @@ struct DiskRepairTests {
         try #require(missing >= 64)
 
         #expect(workflow.tick(kept: [:], unreachable: [], in: cluster.state, at: .zero).isEmpty)
-        #expect(workflow.scheduler.plans.examinedCount == missing)
+        #expect(workflow.scheduler.plans.plannedCount == missing)
         #expect(workflow.tickDelay < .seconds(1))
         #expect(workflow.tick(kept: [:], unreachable: [], in: cluster.state, at: .zero).count == 3)
 

@@ -46,8 +46,8 @@ struct RepairScheduler: Sendable {
     /// A hopeless repair is retried after this long, in case a read error was temporary.
     private static let suspension = Duration.seconds(7 * 86_400)
 
-    /// After a search that has examined so many shards, the state is released before the next one.
-    private static let longSearchShardCount = 64
+    /// After this much of `RepairPlans.spentWork`, the state is released before the next search.
+    private static let longSearchWork = 6000
     /// The tick delay while a pass is paused.
     private static let pauseDelay = Duration.milliseconds(100)
 
@@ -71,8 +71,8 @@ struct RepairScheduler: Sendable {
     private var interrupted: Set<RepairStage> = []
     /// The number of times that a stage has been planned.
     private(set) var searchCount = 0
-    /// `plans.examinedCount` when the caller obtained the state.
-    private var examinedBeforeHold = 0
+    /// `plans.spentWork` when the caller obtained the state.
+    private var workBeforeHold = 0
     /// The ticks that are left to the searches of the stages after a long scan.
     private var ticksBeforeScan = 0
 
@@ -88,9 +88,7 @@ struct RepairScheduler: Sendable {
             timers.repair)
     }
 
-    private var hasSearchedLong: Bool {
-        plans.examinedCount - examinedBeforeHold >= Self.longSearchShardCount
-    }
+    private var hasSearchedLong: Bool { plans.spentWork - workBeforeHold >= Self.longSearchWork }
 
     /// Jobs that are queued or running.
     var pendingCount: Int {
@@ -106,7 +104,7 @@ struct RepairScheduler: Sendable {
     mutating func expedite() { isExpedited = true }
 
     /// Call it whenever the state has been released since the last call.
-    mutating func beginHold() { examinedBeforeHold = plans.examinedCount }
+    mutating func beginHold() { workBeforeHold = plans.spentWork }
 
     /// Lets the searches continue that have stopped at their limit of work.
     mutating func resumeSearch() {

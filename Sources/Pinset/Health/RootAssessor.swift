@@ -22,6 +22,11 @@ package struct RootAssessor: Sendable {
     /// What holds for all shards with one placement.
     private struct Verdict: Sendable {
         let condition: ShardCondition
+        /// `nil` for a census.
+        let details: Details?
+    }
+
+    private struct Details: Sendable {
         let protection: Protection
         let redundancy: Redundancy
         let files: [Placement.File]
@@ -193,7 +198,7 @@ package struct RootAssessor: Sendable {
     ) {
         visitCount += 1
         sum.census.add(tally.count, verdict.condition)
-        if isCensusOnly { return }
+        guard let verdict = verdict.details else { return }
         sum.protections.insert(verdict.protection)
         sum.referencedByteCount.addClamping(tally.storedByteCount)
         sum.payloadByteCount.addClamping(tally.payloadByteCount)
@@ -238,14 +243,15 @@ package struct RootAssessor: Sendable {
     private func verdict(
         on shard: ShardRecord, in group: PlacementGroup?, _ terms: Terms, in state: PinsetState
     ) -> Verdict {
+        let condition = state.condition(of: shard, under: terms, offline: offline)
+        guard !isCensusOnly else { return Verdict(condition: condition, details: nil) }
         let placement = group?.placement ?? state.placement(of: shard)
-        let (files, holders) = (isCensusOnly ? [] : placement.files, placement.holders)
+        let holders = placement.holders
         let regular = offline.isDisjoint(with: holders) ? group?.protection : nil
-        return Verdict(
-            condition: state.condition(of: shard, under: terms, offline: offline),
+        let details = Details(
             protection: regular ?? state.protection(of: shard, offline: offline),
-            redundancy: shard.redundancy, files: files,
-            peers: isCensusOnly ? [] : state.owners(of: holders),
+            redundancy: shard.redundancy, files: placement.files, peers: state.owners(of: holders),
             isShared: placement.isShared, isConverting: shard.isConverting)
+        return Verdict(condition: condition, details: details)
     }
 }

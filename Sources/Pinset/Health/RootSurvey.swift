@@ -56,7 +56,8 @@ extension PinsetState {
                 || demands.contains { isMisplaced(shard, for: $0, offline: offline) }
         }
         var assessor = RootAssessor(offline: offline, isCensusOnly: true)
-        let affected = roots(in: deviating)
+        let layers = deviating.reduce(into: Set<UploadID>()) { $0.formUnion($1.uses.keys) }
+        let affected = Set(layers.flatMap { roots(ofLayer: $0) })
         if affected.count > roots.count / 4 { assessor.indexLayers(in: self) }
         for cid in affected.sorted() {
             guard let root = roots[cid] else { continue }
@@ -65,7 +66,7 @@ extension PinsetState {
             let name = name(ofUnhealthy: root, with: &assessor)
             survey.unhealthy.append(.init(cid: cid, name: name, shards: counts))
         }
-        for id in drafts(in: deviating) {
+        for id in drafts(withLayerIn: layers) {
             guard let draft = draft(id) ?? attributeDraft(of: id.dataset) else { continue }
             let counts = assessor.census(of: draft, in: self)
             if counts.health != .healthy { survey.unhealthyDrafts[draft.id] = counts }

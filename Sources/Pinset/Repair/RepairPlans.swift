@@ -21,8 +21,8 @@ package struct RepairPlans: Sendable {
     /// The shards that all searches have planned.
     package var plannedCount: Int { rebuilds.plannedCount + conversions.plannedCount }
 
-    /// The shards that all searches have examined, including those whose plans were known.
-    package var examinedCount: Int { rebuilds.examinedCount + conversions.examinedCount }
+    /// The work of all searches, in the units of the limit. It includes finding the known plans.
+    package var spentWork: Int { rebuilds.spentWork + conversions.spentWork }
 }
 
 /// Remembers the work for each shard while its files and the members stay the same.
@@ -46,6 +46,8 @@ struct PlanCache<Work: Sendable>: Sendable {
 
     /// What a file costs apart from its holders.
     private static var fixedCost: Int { 20 }
+    /// What loading a shard's files and comparing them with its plan costs.
+    private static var lookupCost: Int { 100 }
 
     private let workLimit: Int
     private var remainingWork = 0
@@ -54,7 +56,7 @@ struct PlanCache<Work: Sendable>: Sendable {
     private var repairers: [CID: Set<PeerID>] = [:]
     private var plans: [Key: Plan] = [:]
     private(set) var plannedCount = 0
-    private(set) var examinedCount = 0
+    private(set) var spentWork = 0
     private(set) var isInterrupted = false
 
     init(workLimit: Int) { self.workLimit = workLimit }
@@ -86,7 +88,7 @@ struct PlanCache<Work: Sendable>: Sendable {
     /// - Parameter files: The `files(of:)` a shard.
     /// - Returns: `nil` if the search has reached its limit.
     mutating func work(for files: [ShardRecord], plan: () -> [Work]) -> [Work]? {
-        examinedCount += 1
+        spentWork += Self.lookupCost
         let shard = files[0].description
         let key = Key(shard: shard.cid, byteCount: shard.fileByteCount)
         let repairers = files.map { self.repairers[$0.description.cid] }
@@ -100,6 +102,7 @@ struct PlanCache<Work: Sendable>: Sendable {
         let work = plan()
         let cost = costPerFile * max(1, work.count)
         remainingWork -= cost
+        spentWork += cost
         plannedCount += 1
         plans[key] = Plan(
             files: files, repairers: repairers, work: work, number: plannedCount, cost: cost)
