@@ -32,22 +32,4 @@ struct SequentialReadsTests {
             #expect(reads.prefetchRange(for: range) == range)
         }
     }
-
-    /// Whether each read of 2 MiB is direct, given its file and its number in that file.
-    private func directness(of reads: [(file: UInt32, number: Int)]) -> [Bool] {
-        var head = SeekingDisk.Head()
-        return reads.map { head.isStreaming($1 << 21..<($1 + 1) << 21, ofFile: $0) }
-    }
-
-    @Test func aReaderThatHasTheDiskToItselfReadsDirectly() {
-        let reads = (0..<64).map { (file: UInt32($0 / 16), number: $0 % 16) }
-        #expect(directness(of: reads).allSatisfy { $0 })
-    }
-
-    @Test func competingReadersPrefetchUntilOneIsLeft() {
-        let both = (0..<32).map { (file: UInt32($0 % 2), number: $0 / 2) }
-        let found = directness(of: both + (16..<32).map { (file: 1, number: $0) })
-        #expect(!found[3..<36].contains(true))
-        #expect(found[36...].allSatisfy { $0 })
-    }
 }

@@ -27,9 +27,7 @@ struct StreamUnit: Sendable {
     }
 
     /// Counts its leaves on the meter as their bytes leave, and only once.
-    func makeProgress(alsoOn other: ProgressMeter) -> UnitProgress {
-        UnitProgress(limit: leafByteCount, meters: [meter, other].compactMap(\.self))
-    }
+    func makeProgress() -> UnitProgress { UnitProgress(limit: leafByteCount, meter: meter) }
 
     private mutating func append(copying bytes: UnsafeRawBufferPointer) {
         guard !bytes.isEmpty else { return }
@@ -45,17 +43,17 @@ struct StreamUnit: Sendable {
 
 final class UnitProgress: Sendable {
     private let limit: Int
-    private let meters: [ProgressMeter]
+    private let meter: ProgressMeter?
     private let countedByteCount = Atomic(0)
 
-    init(limit: Int, meters: [ProgressMeter]) {
+    init(limit: Int, meter: ProgressMeter?) {
         self.limit = limit
-        self.meters = meters
+        self.meter = meter
     }
 
     func advance(to position: Int) {
         let (old, new) = countedByteCount.max(min(position, limit), ordering: .relaxed)
-        for meter in meters { meter.add(new - old) }
+        meter?.add(new - old)
     }
 }
 

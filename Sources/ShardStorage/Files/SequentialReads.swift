@@ -21,10 +21,6 @@ struct SequentialReads {
     /// The least recently used first.
     private var streams: [Stream] = []
 
-    func hasPrefetched(_ range: Range<Int>) -> Bool {
-        streams.contains { $0.isContinued(by: range) && $0.prefetchedEnd >= range.upperBound }
-    }
-
     /// Records a read.
     ///
     /// - Returns: What to prefetch before it, which may be nothing. That extends beyond the read by

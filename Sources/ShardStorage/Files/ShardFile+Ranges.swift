@@ -9,28 +9,18 @@ import struct NIOCore.ByteBuffer
 extension ShardFile {
     private static let alignment = SegmentWriter.alignment
     private static let directByteCount = 256 << 10
-    /// A hard disk needs longer requests to keep streaming.
-    private static let streamingByteCount = 1 << 20
     /// Bounds `directReads` in a very large file.
     private static let directReadLimit = 1024
 
     /// Reads a range without verifying it.
     ///
     /// The first read of a large range bypasses the page cache: filling the cache costs more CPU than
-    /// hashing, and most bulk data is read once. Repeated reads use it. So do readers that compete
-    /// for a hard disk, which is limited by its seeks.
+    /// hashing, and most bulk data is read once. Repeated reads use it. So do all reads from a hard
+    /// disk, which is limited by its seeks.
     ///
     /// - Returns: The bytes, and a record if they are in the page cache.
     package func read(_ range: Range<Int>) throws -> (bytes: ByteBuffer, cached: CachedRead?) {
-        if let hardDisk {
-            let isStreaming = hardDisk.head.withLock { $0.isStreaming(range, ofFile: serial) }
-            if isStreaming, range.count >= Self.streamingByteCount, !isPrefetched(range),
-                let bytes = try readDirectlyIfFirst(range)
-            {
-                return (bytes, nil)
-            }
-            prefetch(for: range, from: hardDisk.device)
-        }
+        if let hardDisk { prefetch(for: range, from: hardDisk) }
         guard range.count >= VerifiedBlocks.leastByteCount else {
             var bytes = ByteBuffer()
             try bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: range.count) {
@@ -46,7 +36,11 @@ extension ShardFile {
             }
             return (bytes, nil)
         }
-        if range.count >= Self.directByteCount, let bytes = try readDirectlyIfFirst(range) {
+        if range.count >= Self.directByteCount, let direct = descriptor(forFirstReadOf: range) {
+            let space = AlignedBuffer.pooled(byteCount: range.count + 2 * Self.alignment)
+            let start = try readAligned(range, from: direct, into: space.bytes)
+            var bytes = ByteBuffer(sharing: space, byteCount: start + range.count)
+            bytes.moveReaderIndex(to: start)
             return (bytes, nil)
         }
         let space = AlignedBuffer.pooled(byteCount: range.count)
@@ -82,19 +76,6 @@ extension ShardFile {
             done += count
         }
         return skipped
-    }
-
-    private func readDirectlyIfFirst(_ range: Range<Int>) throws -> ByteBuffer? {
-        guard let direct = descriptor(forFirstReadOf: range) else { return nil }
-        let space = AlignedBuffer.pooled(byteCount: range.count + 2 * Self.alignment)
-        let start = try readAligned(range, from: direct, into: space.bytes)
-        var bytes = ByteBuffer(sharing: space, byteCount: start + range.count)
-        bytes.moveReaderIndex(to: start)
-        return bytes
-    }
-
-    private func isPrefetched(_ range: Range<Int>) -> Bool {
-        sequentialReads.withLock { $0.hasPrefetched(range) }
     }
 
     private func prefetch(for range: Range<Int>, from hardDisk: HardDisk) {

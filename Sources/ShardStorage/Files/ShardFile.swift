@@ -35,11 +35,11 @@ package final class ShardFile: Sendable {
     /// Start offsets of the ranges that were read with direct I/O, and the descriptor for it.
     let directReads = Mutex<(starts: Set<Int>, file: FileDescriptor?)>(([], nil))
     /// Set if the file is on a hard disk other than the data directory's.
-    let hardDisk: SeekingDisk?
+    let hardDisk: HardDisk?
     let sequentialReads = Mutex(SequentialReads())
     private let onClose = Mutex<(@Sendable () -> Void)?>(nil)
 
-    package init(path: String, copy: ShardCopyID, serial: UInt32, on hardDisk: SeekingDisk? = nil)
+    package init(path: String, copy: ShardCopyID, serial: UInt32, on hardDisk: HardDisk? = nil)
         throws
     {
         self.hardDisk = hardDisk

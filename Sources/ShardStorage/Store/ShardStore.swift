@@ -20,7 +20,7 @@ package final class ShardStore: Sendable {
     /// Whether the files are on a disk that may be unmounted or hang, not in the data directory.
     let isDisk: Bool
     /// `nil` for the data directory, whatever its device.
-    let hardDisk: SeekingDisk?
+    let hardDisk: HardDisk?
     let limits: ShardStoreLimits
     let state = ShardStoreLock()
     /// Orders the workers that change or test the names of one shard's files.
@@ -67,7 +67,7 @@ package final class ShardStore: Sendable {
         directory = root + "/shards"
         self.catalogueDirectory = catalogueDirectory
         self.isDisk = isDisk
-        hardDisk = isDisk ? try HardDisk(holding: root).map(SeekingDisk.init) : nil
+        hardDisk = isDisk ? try HardDisk(holding: root) : nil
         self.limits = limits
         staging = try StagingArea(
             dataDirectory: root, pool: hardDisk == nil ? pool : pool.forHardDisk, workers: workers,
