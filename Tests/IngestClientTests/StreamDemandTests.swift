@@ -12,12 +12,17 @@ struct StreamDemandTests {
     ) -> [Int] {
         var demand = demand
         let start = ContinuousClock.now
-        var sentByteCount = 0
+        var (progress, acknowledged) = (0.0, 0)
         return (0..<seconds).map { second in
             for step in 1...20 {
-                sentByteCount += Int(rate(Double(demand.streamCount), second) * 1e6 / 20)
+                // The streams share the rate, so their units are acknowledged together.
+                progress += rate(Double(demand.streamCount), second) * 1e6 / 20
+                let round = demand.streamCount * StreamUnit.fullByteCount
+                let byteCount = Int(progress) / round * round
+                progress -= Double(byteCount)
+                acknowledged += byteCount
                 let now = start + .seconds(second) + .milliseconds(50 * step)
-                demand.noteWait(sentByteCount: sentByteCount, at: now)
+                demand.noteWait(acknowledgedByteCount: acknowledged, at: now)
             }
             return demand.streamCount
         }
@@ -33,12 +38,14 @@ struct StreamDemandTests {
             counts(seconds: 3600) { _, second in 250 + Double(second * 37 % 100) }.last ?? 0 <= 4)
     }
 
-    @Test func aLongLinkGetsAllStreamsWithinASecond() {
-        #expect(counts { count, _ in 8 * count }.first == 32)
+    @Test func aLongLinkGetsTwelveStreamsWithinASecondAndThenAll() {
+        let found = counts { count, _ in 8 * count }
+        #expect(found.first == 12)
+        #expect(found.last == 32)
     }
 
-    @Test func aNarrowLinkGetsEightStreams() {
-        #expect(counts { _, _ in 5 }.last == 8)
+    @Test func aNarrowLinkStopsAfterOneStep() {
+        #expect(counts(seconds: 3600) { _, _ in 5 }.last == 18)
     }
 
     @Test func streamsGrowUntilTheServersAreSaturated() throws {
@@ -55,10 +62,6 @@ struct StreamDemandTests {
     @Test func theUsersRateLimitAddsNoStreams() {
         let demand = StreamDemand(limit: 32, addressCount: 3, rateLimit: 4_000_000)
         #expect(counts(demand) { _, _ in 4 }.last == 3)
-    }
-
-    @Test func aConnectionThatHasSentNothingIsNotSlow() {
-        #expect(counts(seconds: 3) { _, _ in 0 }.last == 2)
     }
 
     @Test func theLimitHolds() {

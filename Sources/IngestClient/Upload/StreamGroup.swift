@@ -9,7 +9,7 @@ import Synchronization
 final class StreamGroup: LeafStreams {
     /// A stream's report on its unit.
     private enum Event: Sendable {
-        case sent(UploadStream)
+        case sent(UploadStream, byteCount: Int)
         /// The service is busy, so the stream takes no more units.
         case retired(StreamUnit)
         case failed(any Error)
@@ -42,8 +42,7 @@ final class StreamGroup: LeafStreams {
     private let firstAddress: Int
     private let expectedByteCount: Int?
     private var demand = StreamDemand(limit: 0)
-    /// Counts the bytes that the connections have taken.
-    private let sent = ProgressMeter()
+    private var acknowledgedByteCount = 0
     private var unitByteCount: Int
     private var streams: [UploadStream] = []
     private var idle: [UploadStream] = []
@@ -159,21 +158,19 @@ final class StreamGroup: LeafStreams {
         }
         defer { timer.cancel() }
         try await awaitEvent()
-        demand.noteWait(sentByteCount: sent.byteCount, at: .now)
+        demand.noteWait(acknowledgedByteCount: acknowledgedByteCount, at: .now)
     }
 
     private func start(_ stream: UploadStream) {
         guard let leader else { preconditionFailure("the group is not open") }
         let unit = waiting.removeFirst()
         busyCount += 1
-        let progress = unit.makeProgress(alsoOn: sent)
         tasks[ObjectIdentifier(stream)] = Task { [parameters, counts, reports] in
             let event: Event
             do {
                 let isSent = try await stream.send(
-                    unit, joining: leader, parameters, progress: progress,
-                    mayRetire: counts.retireOne)
-                event = isSent ? .sent(stream) : .retired(unit)
+                    unit, joining: leader, parameters, mayRetire: counts.retireOne)
+                event = isSent ? .sent(stream, byteCount: unit.byteCount) : .retired(unit)
             } catch {
                 event = .failed(error)
             }
@@ -189,7 +186,9 @@ final class StreamGroup: LeafStreams {
         busyCount -= 1
         switch event {
         case .tick: break
-        case .sent(let stream): idle.append(stream)
+        case .sent(let stream, let byteCount):
+            idle.append(stream)
+            acknowledgedByteCount += byteCount
         case .retired(let unit):
             waiting.append(unit)
             demand.freeze(at: streams.count)
