@@ -113,32 +113,41 @@ final class PeerConnectionPool: Sendable {
         -> EventLoopFuture<Connection>
     {
         let context = try context(checksName: destination.peer != nil)
-        let timeout = TimeAmount(min(connectTimeout, callTimeout))
+        let loop = MultiThreadedEventLoopGroup.singleton.next()
+        // On the event loop, the connection is registered before its handshake can end it.
+        return loop.flatSubmit {
+            self.bootstrap(on: loop, for: destination.peer, context: context)
+                .connectTimeout(TimeAmount(min(self.connectTimeout, callTimeout)))
+                .connect(host: destination.host, port: destination.port)
+                .flatMap { channel in ConnectionSilence.notice(on: channel).map { channel } }
+                .flatMapThrowing { try self.register($0, to: destination) }
+        }
+    }
+
+    private func bootstrap(on loop: any EventLoop, for peer: PeerID?, context: NIOSSLContext)
+        -> ClientBootstrap
+    {
         let deadline = NIODeadline.now() + TimeAmount(connectTimeout)
         // The default of at most 64 KiB per read costs a pass through the pipeline each.
         let buffers = AdaptiveRecvByteBufferAllocator(
             minimum: 2048, initial: 16 << 10, maximum: 256 << 10)
-        return ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
-            .connectTimeout(timeout)
+        return ClientBootstrap(group: loop)
             .channelOption(.recvAllocator, value: buffers)
             // A connection keeps a buffer for each of these reads, and one for all their plaintext.
             .channelOption(.maxMessagesPerRead, value: 1)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     // The certificate names the peer, whatever the address is.
-                    let name = destination.peer.map(PeerCredentials.serverName(of:))
+                    let name = peer.map(PeerCredentials.serverName(of:))
                     let pipeline = channel.pipeline.syncOperations
                     try pipeline.addHandler(
                         NIOSSLClientHandler(context: context, serverHostname: name))
                     try pipeline.addHandler(HTTPRequestEncoder())
                     try pipeline.addHandler(ByteToMessageHandler(HTTPResponseDecoder()))
                     try pipeline.addHandler(
-                        PeerCallHandler(expecting: destination.peer, handshakeDeadline: deadline))
+                        PeerCallHandler(expecting: peer, handshakeDeadline: deadline))
                 }
             }
-            .connect(host: destination.host, port: destination.port)
-            .flatMap { channel in ConnectionSilence.notice(on: channel).map { channel } }
-            .flatMapThrowing { try self.register($0, to: destination) }
     }
 
     private func register(_ channel: any Channel, to destination: Destination) throws -> Connection

@@ -45,7 +45,7 @@ def safe_to_stop_considers_a_whole_host(bench):
             report, _ = client.run('peers', 'safe-to-stop', *selection, status=PARTIAL)
             expect('would be refused: 2 replicas (the default)' in report, 'the report is %s', report)
         _, error = client.run('peers', 'safe-to-stop', '--host', 'x', status=LOCAL)
-        expect("no peer has the peer.host 'x'" in error, 'the error is %s', error)
+        expect("no server has the peer.host 'x'" in error, 'the error is %s', error)
 
 
 @mark('ci')
