@@ -8,6 +8,7 @@ struct StreamDemandTests {
     /// - Parameter rate: Megabytes per second, given the number of streams and the second.
     private func counts(
         seconds: Int = 60, _ demand: StreamDemand = StreamDemand(limit: 32),
+        socketBufferByteCount: Int = 4 << 20,
         rate: (_ streamCount: Double, _ second: Int) -> Double
     ) -> [Int] {
         var demand = demand
@@ -22,7 +23,12 @@ struct StreamDemandTests {
                 progress -= Double(byteCount)
                 acknowledged += byteCount
                 let now = start + .seconds(second) + .milliseconds(50 * step)
-                demand.noteWait(acknowledgedByteCount: acknowledged, at: now)
+                if acknowledged == 0 {
+                    let sent = Int(progress) + demand.streamCount * socketBufferByteCount
+                    demand.noteFirstWait(sentByteCount: sent, at: now)
+                } else if byteCount > 0 {
+                    demand.noteAcknowledgement(totalByteCount: acknowledged, at: now)
+                }
             }
             return demand.streamCount
         }
@@ -38,8 +44,20 @@ struct StreamDemandTests {
             counts(seconds: 3600) { _, second in 250 + Double(second * 37 % 100) }.last ?? 0 <= 4)
     }
 
-    @Test func aLongLinkGetsTwelveStreamsWithinASecondAndThenAll() {
-        let found = counts { count, _ in 8 * count }
+    @Test func aSlowStartOpensStreamsBeforeTheFirstUnitIsLate() {
+        var demand = StreamDemand(limit: 8)
+        let start = ContinuousClock.now
+        // The time that the streams take to open says nothing about the link.
+        demand.noteFirstWait(sentByteCount: 0, at: start - .seconds(1))
+        demand.noteFirstWait(sentByteCount: 8 << 20, at: start)
+        #expect(demand.streamCount == 2)
+        demand.noteFirstWait(sentByteCount: 10 << 20, at: start + .milliseconds(150))
+        #expect(demand.streamCount == 8)
+    }
+
+    @Test(arguments: [4 << 20, 16 << 20])
+    func aLongLinkGetsTwelveStreamsWithinASecondAndThenAll(socketBufferByteCount: Int) {
+        let found = counts(socketBufferByteCount: socketBufferByteCount) { count, _ in 8 * count }
         #expect(found.first == 12)
         #expect(found.last == 32)
     }

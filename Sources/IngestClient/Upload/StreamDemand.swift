@@ -3,8 +3,10 @@
 struct StreamDemand {
     typealias Instant = ContinuousClock.Instant
 
-    /// A first unit that takes longer shows a slow link. Samples would take many seconds there, and a
-    /// shard costs the servers little in comparison.
+    /// A link is slow if it takes less from each stream at the start, socket buffers included, or if its
+    /// first unit takes longer. Samples would take many seconds there, and a shard costs the servers
+    /// little in comparison.
+    private static let slowStart = (byteCount: 6 << 20, duration: Duration.milliseconds(150))
     private static let slowUnitDuration = Duration.milliseconds(600)
     private static let slowLinkStreamCount = 12
     /// What a stream carries even on a long link.
@@ -15,6 +17,7 @@ struct StreamDemand {
 
     private var limit: Int
     private let rateLimit: Int
+    private var firstByteTime: Instant?
     private var sample: (start: Instant, acknowledgedByteCount: Int)?
     /// The bytes per second that justify the next step.
     private var requiredRate = 0.0
@@ -38,21 +41,32 @@ struct StreamDemand {
         streamCount = count
     }
 
-    /// Call it repeatedly while a unit waits although `streamCount` streams are busy.
+    /// Call it repeatedly while a unit waits before the first acknowledgement.
     ///
-    /// - Parameter acknowledgedByteCount: Of all streams. Socket buffers distort what has been sent.
-    mutating func noteWait(acknowledgedByteCount: Int, at now: Instant) {
-        let (start, startByteCount) = sample ?? (now, acknowledgedByteCount)
-        sample = (start, startByteCount)
-        let (duration, byteCount) = (now - start, acknowledgedByteCount - startByteCount)
-        if acknowledgedByteCount == 0, duration >= Self.slowUnitDuration {
-            sample = nil
-            let useful = min(limit, Self.slowLinkStreamCount, rateLimit / Self.leastBytesPerSecond)
-            streamCount = max(streamCount, useful)
-        } else if duration >= Self.sampleDuration, byteCount >= Self.sampleByteCount * streamCount {
-            sample = nil
-            grow(atRate: Double(byteCount) / (duration / .seconds(1)))
+    /// - Parameter sentByteCount: Of all streams.
+    mutating func noteFirstWait(sentByteCount: Int, at now: Instant) {
+        guard sentByteCount > 0 else { return }
+        let duration = now - (firstByteTime ?? now)
+        firstByteTime = now - duration
+        let isBehind = sentByteCount < Self.slowStart.byteCount * streamCount
+        guard duration >= (isBehind ? Self.slowStart.duration : Self.slowUnitDuration) else {
+            return
         }
+        let useful = min(limit, Self.slowLinkStreamCount, rateLimit / Self.leastBytesPerSecond)
+        streamCount = max(streamCount, useful)
+    }
+
+    /// Call it for each acknowledgement for which a unit has waited.
+    ///
+    /// - Parameter totalByteCount: Acknowledged to all streams.
+    mutating func noteAcknowledgement(totalByteCount: Int, at now: Instant) {
+        let (start, startByteCount) = sample ?? (now, totalByteCount)
+        sample = (start, startByteCount)
+        let (duration, byteCount) = (now - start, totalByteCount - startByteCount)
+        guard duration >= Self.sampleDuration, byteCount >= Self.sampleByteCount * streamCount
+        else { return }
+        sample = nil
+        grow(atRate: Double(byteCount) / (duration / .seconds(1)))
     }
 
     /// A step must bring half of its ideal gain before another follows. Later samples may still show that.

@@ -13,7 +13,7 @@ final class StreamGroup: LeafStreams {
         /// The service is busy, so the stream takes no more units.
         case retired(StreamUnit)
         case failed(any Error)
-        /// Not from a stream: the rate is due to be sampled.
+        /// Not from a stream: the first units are due to be checked.
         case tick
     }
 
@@ -33,7 +33,7 @@ final class StreamGroup: LeafStreams {
         }
     }
 
-    private static let sampleInterval = Duration.milliseconds(50)
+    private static let checkInterval = Duration.milliseconds(25)
 
     private let context: UploadContext
     private let parameters: AddParameters
@@ -43,6 +43,8 @@ final class StreamGroup: LeafStreams {
     private let expectedByteCount: Int?
     private var demand = StreamDemand(limit: 0)
     private var acknowledgedByteCount = 0
+    /// The units that started before the first acknowledgement.
+    private var firstUnits: [UnitProgress] = []
     private var unitByteCount: Int
     private var streams: [UploadStream] = []
     private var idle: [UploadStream] = []
@@ -143,33 +145,36 @@ final class StreamGroup: LeafStreams {
                 streams.append(stream)
                 counts.active.withLock { $0 += 1 }
                 start(stream)
-            } else if demand.mayGrow {
-                try await sampleRate()
+            } else if demand.mayGrow, acknowledgedByteCount == 0 {
+                try await watchFirstUnits()
             } else {
                 try await awaitEvent()
             }
         }
     }
 
-    private func sampleRate() async throws {
-        let timer = Task { [reports, interval = Self.sampleInterval] in
+    private func watchFirstUnits() async throws {
+        let timer = Task { [reports, interval = Self.checkInterval] in
             try await Task.sleep(for: interval)
             reports.yield(.tick)
         }
         defer { timer.cancel() }
         try await awaitEvent()
-        demand.noteWait(acknowledgedByteCount: acknowledgedByteCount, at: .now)
+        guard acknowledgedByteCount == 0 else { return }
+        demand.noteFirstWait(sentByteCount: firstUnits.reduce(0) { $0 + $1.byteCount }, at: .now)
     }
 
     private func start(_ stream: UploadStream) {
         guard let leader else { preconditionFailure("the group is not open") }
         let unit = waiting.removeFirst()
+        let progress = unit.makeProgress()
+        if acknowledgedByteCount == 0 { firstUnits.append(progress) }
         busyCount += 1
         tasks[ObjectIdentifier(stream)] = Task { [parameters, counts, reports] in
             let event: Event
             do {
                 let isSent = try await stream.send(
-                    unit, joining: leader, parameters, mayRetire: counts.retireOne)
+                    unit, progress, joining: leader, parameters, mayRetire: counts.retireOne)
                 event = isSent ? .sent(stream, byteCount: unit.byteCount) : .retired(unit)
             } catch {
                 event = .failed(error)
@@ -189,6 +194,7 @@ final class StreamGroup: LeafStreams {
         case .sent(let stream, let byteCount):
             idle.append(stream)
             acknowledgedByteCount += byteCount
+            demand.noteAcknowledgement(totalByteCount: acknowledgedByteCount, at: .now)
         case .retired(let unit):
             waiting.append(unit)
             demand.freeze(at: streams.count)

@@ -51,6 +51,8 @@ final class UnitProgress: Sendable {
         self.meter = meter
     }
 
+    var byteCount: Int { countedByteCount.load(ordering: .relaxed) }
+
     func advance(to position: Int) {
         let (old, new) = countedByteCount.max(min(position, limit), ordering: .relaxed)
         meter?.add(new - old)

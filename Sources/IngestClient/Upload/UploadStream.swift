@@ -31,15 +31,14 @@ final class UploadStream: @unchecked Sendable {
     /// - Returns: `false` if another stream has to send the unit instead.
     /// - Throws: `UploadStranded` if the stream has lost its coordinator.
     func send(
-        _ unit: StreamUnit, joining leader: String, _ parameters: AddParameters,
-        mayRetire: () -> Bool
+        _ unit: StreamUnit, _ progress: UnitProgress, joining leader: String,
+        _ parameters: AddParameters, mayRetire: () -> Bool
     ) async throws -> Bool {
         guard let start = offset else {
             preconditionFailure("a failed stream gets no further unit")
         }
         let pieces = (start == 0 ? [Self.header] : []) + unit.pieces
         let end = start + UInt64(pieces.reduce(0) { $0 + $1.byteCount })
-        let progress = unit.makeProgress()
         var acknowledged = start
         while acknowledged < end {
             do {
