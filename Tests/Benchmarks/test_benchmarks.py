@@ -17,21 +17,19 @@ idle, preflight, results, stages, usage = (
 
 
 class PreflightTests(unittest.TestCase):
-    def check(self, warning, option):
+    def check(self, warning):
         with tempfile.TemporaryDirectory() as directory:
             daemon = pathlib.Path(directory) / 'ingestd'
             daemon.write_text(f'#!/bin/sh\necho 1.0.0\necho "{warning}" >&2\n')
             daemon.chmod(0o755)
-            paths = {'bin': directory, 'daemon': str(daemon)}
             with mock.patch.object(preflight, 'note'), mock.patch.object(idle, 'wait') as wait:
-                preflight.check(types.SimpleNamespace(wait=7, **{option: paths[option]}))
+                preflight.check(types.SimpleNamespace(wait=7, bin=directory))
             wait.assert_called_once_with(7)
 
     def test_an_unoptimized_daemon_is_refused(self):
-        for option in 'bin', 'daemon':
-            self.check('', option)
-            with self.assertRaises(SystemExit):
-                self.check('warning: this build is not optimized', option)
+        self.check('')
+        with self.assertRaises(SystemExit):
+            self.check('warning: this build is not optimized')
 
     def test_the_daemon_prints_the_words_that_are_looked_for(self):
         for path in 'Sources/ingestd/BuildKind.swift', 'Scripts/package':

@@ -12,9 +12,8 @@ UNOPTIMIZED = "this build is not optimized"
 
 
 def check(options: argparse.Namespace) -> None:
-    """Exits if the daemon that `--bin` or `--daemon` names is unoptimized, and waits for an idle machine."""
-    given = vars(options)
-    daemon = Path(given["bin"]) / "ingestd" if "bin" in given else given.get("daemon")
+    """Exits if the daemon in `--bin` is unoptimized, and waits for an idle machine."""
+    daemon = Path(options.bin) / "ingestd" if hasattr(options, "bin") else None
     # Each benchmark reports a missing program itself.
     if daemon and os.access(daemon, os.X_OK):
         if UNOPTIMIZED in subprocess.run([daemon, "--version"], capture_output=True, text=True).stderr:

@@ -105,7 +105,8 @@ class Server:
 
     def __init__(self, command: Sequence[object], data: Path, port: int, env: dict[str, str] | None = None) -> None:
         self.command, self.data, self.port, self.env = [str(word) for word in command], data, port, env or {}
-        self.url = f"http://127.0.0.1:{port}"
+        self.address = f"127.0.0.1:{port}"
+        self.url = f"http://{self.address}"
         self.start()
 
     def start(self) -> None:
@@ -184,8 +185,9 @@ class Rig:
 
     def environment(self, port: int) -> dict[str, str]:
         """For an ingest-cli that keeps its cache and state in this directory."""
-        return os.environ | {"INGEST_API": f"http://127.0.0.1:{port}", "XDG_STATE_HOME": str(self.dir / "state"),
-                             "XDG_CACHE_HOME": str(self.dir / "cache")}
+        inherited = {name: value for name, value in os.environ.items() if not name.startswith("INGEST_")}
+        return inherited | {"INGEST_API": f"http://127.0.0.1:{port}", "XDG_STATE_HOME": str(self.dir / "state"),
+                            "XDG_CACHE_HOME": str(self.dir / "cache")}
 
     def cli(self, port: int, *arguments: object, discards_output: bool = False) -> str:
         """Runs ingest-cli and returns its output; exits with its message if it fails."""
