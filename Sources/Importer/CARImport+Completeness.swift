@@ -48,16 +48,32 @@ extension CARImport {
     package func isRoot(_ cid: CID) -> Bool { rootIndices[keys.key(of: cid.asV1)] != nil }
 
     /// Extends the search to the links of a missing block.
+    ///
+    /// - Returns: The links that it has skipped, for `isMissing(skipped:)`.
+    @discardableResult
     package mutating func descend(
-        into cid: CID, _ block: UnsafeRawBufferPointer
-    ) throws(CARImportError) {
+        into cid: CID, _ block: UnsafeRawBufferPointer, skippingRawBlocks: Bool = false
+    ) throws(CARImportError) -> [CID] {
         for index in rootIndices[keys.key(of: cid.asV1)] ?? [] {
             described[index] = try Self.describe(roots[index], block)
         }
+        func isSkipped(_ link: CID) -> Bool {
+            skippingRawBlocks && link.codec == .raw && !link.isIdentity
+        }
         let links = try Self.links(of: cid, block)
-        guard !links.isEmpty else { return }
-        let list = try append(links, of: cid)
-        try enqueue(list)
+        let followed = links.filter { !isSkipped($0) }
+        if !followed.isEmpty { try enqueue(append(followed, of: cid)) }
+        return links.filter(isSkipped)
+    }
+
+    /// Reaches a skipped block without a table entry. Call it once per block, when the search has ended.
+    ///
+    /// - Returns: Whether `nextMissingBlock` would have returned it.
+    package mutating func isMissing(skipped cid: CID) throws(CARImportError) -> Bool {
+        let state = try lookup(keys.key(of: cid)) ?? .awaited
+        guard !state.isReached else { return false }
+        if state.isPresent { search.reachedCount += 1 }
+        return !state.isPresent
     }
 
     /// Completes the search, and fails if it finds another missing block.

@@ -1,6 +1,7 @@
 import DatasetIndex
 import ImportPipeline
 import Importer
+import IngestAPI
 import Multiformats
 import Pinset
 import PosixIO
@@ -35,6 +36,7 @@ final class ArchiveImport {
         links = sink.inherited == nil ? nil : ReceivedLinks(scratch: storage.scratch)
         verifier = SectionVerifier(workers: storage.hashers, slabs: slabs)
         records = isRecorded ? [] : nil
+        sink.expectDistinctBlocks()
     }
 
     /// The sections that the bytes complete; to be added in their order, before any more bytes are taken.
@@ -123,35 +125,62 @@ final class ArchiveImport {
 
     /// Takes each block that the root reaches, and the CAR omits, from the base.
     private func completeFromBase() async throws {
-        if declaredRoots.subtracting([Self.placeholder]).count == 1,
-            let omitted = try await sink.makeOmittedBlocks()
-        {
+        var omitted: OmittedBlocks?
+        if declaredRoots.subtracting([Self.placeholder]).count == 1 {
+            omitted = try await sink.makeOmittedBlocks()
+        }
+        if let omitted {
             while let missing = try completeness?.nextMissingBlock() {
                 // The response describes the root, which needs its bytes.
                 try await completeness?.isRoot(missing) == true
                     ? take(missing) : omitted.add(missing)
             }
             try await sink.prove(omitted)
-            try await omitted.forEach(proven: false, take)
+            try await omitted.forEach(proven: false) { try await take($0) }
             try await takeMissingBlocks()
             if completeness?.hasUnreachedBlocks == false, try await sink.shareLayers(with: omitted)
             {
                 return
             }
-            // A flat layout lists every block.
-            try await omitted.forEach(proven: true, take)
         }
-        try await takeMissingBlocks()
+        // A flat layout lists every block. Most are leaves, whose lookups are sequential once sorted.
+        let leaves = ExternalSorter(scratch: scratch, memoryByteLimit: 8 << 20)
+        try await omitted?.forEach(proven: true) { try await take($0, settingAside: leaves) }
+        try await takeMissingBlocks(settingAside: leaves)
+        try await take(sorted: leaves)
     }
 
-    private func takeMissingBlocks() async throws {
-        while let missing = try completeness?.nextMissingBlock() { try await take(missing) }
+    private func takeMissingBlocks(settingAside leaves: ExternalSorter? = nil) async throws {
+        while let missing = try completeness?.nextMissingBlock() {
+            try await take(missing, settingAside: leaves)
+        }
     }
 
-    private func take(_ missing: CID) async throws {
+    /// - Parameter leaves: Takes the block's links to raw blocks, which the search then skips.
+    private func take(_ missing: CID, settingAside leaves: ExternalSorter? = nil) async throws {
         let needsBytes = completeness?.isRoot(missing) == true
         guard let bytes = try await sink.reuse(missing, needsBytes: needsBytes) else { return }
-        try bytes.withUnsafeBytes { try completeness?.descend(into: missing, $0) }
+        let skipped = try bytes.withUnsafeBytes {
+            try completeness?.descend(into: missing, $0, skippingRawBlocks: leaves != nil)
+        }
+        for leaf in skipped ?? [] { try leaf.bytes.withUnsafeBytes { try leaves?.add($0) } }
+    }
+
+    private func take(sorted leaves: ExternalSorter) async throws {
+        let count = leaves.count
+        let sorted = try leaves.takeSorted()
+        var previous: CID?
+        for number in 0..<count {
+            if number.isMultiple(of: 1024) {
+                sink.reportCommit(UploadStatus.Commit.verifying, number, of: count)
+                // The lookups block their thread, which other tasks may be waiting for.
+                await Task.yield()
+            }
+            guard let leaf = try sorted.next().map({ try CID(exactly: $0) }), leaf != previous
+            else { continue }
+            previous = leaf
+            if try completeness?.isMissing(skipped: leaf) == true { try await take(leaf) }
+        }
     }
 
     /// Copies each block that a root reaches, and the CAR omits, from wherever the cluster has it.
@@ -165,7 +194,7 @@ final class ArchiveImport {
                 if sink.inherited != nil { throw BaseError.blockMissing(missing) }
                 try completeness!.reject(missing)
             }
-            try bytes.withUnsafeBytes { try completeness?.descend(into: missing, $0) }
+            _ = try bytes.withUnsafeBytes { try completeness?.descend(into: missing, $0) }
         }
     }
 

@@ -114,6 +114,9 @@ final class UploadSession: BlockSink {
 
     // MARK: Blocks
 
+    /// Call it before the first block if no block will be put twice.
+    func expectDistinctBlocks() { layer.expectsDistinctBlocks = true }
+
     func put(_ cid: CID, _ block: BlockBytes) async throws {
         guard base != nil || inherited != nil else { return try await layer.put(cid, block) }
         guard try layer.isNew(cid) else { return }
@@ -180,7 +183,7 @@ final class UploadSession: BlockSink {
         try await join.run()
     }
 
-    private func reportCommit(_ step: String, _ done: Int, of total: Int) {
+    func reportCommit(_ step: String, _ done: Int, of total: Int) {
         commitProgress.withLock { $0 = UploadStatus.Commit(step: step, done: done, total: total) }
     }
 

@@ -19,6 +19,29 @@ struct CARReachabilityTests {
         #expect(car.hasUnreachableBlocks == hasExtra)
     }
 
+    @Test func skippedRawBlocksAreReachedAfterTheSearch() throws {
+        let hasher = try BlockHasher(.sha2_256)
+        let leaves = try (0..<3).map { try hasher.cid(version: .v1, codec: .raw, [UInt8($0)]) }
+        let (sent, linkedTwice, omitted) = (leaves[0], leaves[1], leaves[2])
+        var blocks = TestBlocks()
+        let inner = blocks.add(.directory([("a", sent), ("b", linkedTwice), ("c", omitted)]))
+        let root = blocks.add(.directory([("d", inner), ("e", linkedTwice)]))
+        var car = try CARImport(roots: [root], scratch: MemoryScratch(), seed: 0)
+        _ = try blocks.load(root).withUnsafeBytes { try car.add(root, $0) }
+        _ = try [UInt8(0)].withUnsafeBytes { try car.add(sent, $0) }
+
+        #expect(try car.nextMissingBlock() == inner)
+        let skipped = try blocks.load(inner).withUnsafeBytes {
+            try car.descend(into: inner, $0, skippingRawBlocks: true)
+        }
+        #expect(skipped == leaves)
+        #expect(try car.nextMissingBlock() == linkedTwice)
+        #expect(try car.nextMissingBlock() == nil)
+        #expect(try skipped.map { try car.isMissing(skipped: $0) } == [false, false, true])
+        _ = try car.finish()
+        #expect(!car.hasUnreachableBlocks)
+    }
+
     @Test(arguments: [false, true])
     func onlyTheDeferredLinksThatAreSuppliedNeedBlocks(suppliesLeaf: Bool) throws {
         var blocks = TestBlocks()

@@ -75,6 +75,26 @@ import Testing
         }
     }
 
+    /// One leaf is in two omitted folders, one also in a new folder, and one is sent as well.
+    @Test func aFlatVersionCountsEachLeafOfItsBaseOnce() async throws {
+        try await run { api, team in
+            let base = first.setting("d1", "a", to: "twin").setting("d2", "a", to: "twin")
+                .setting("d4", "a", to: "shared").setting("d5", "a", to: "sent")
+            _ = try await team.store(base.archive(), "format=car&name=other")
+            let next = base.setting("new", "a", to: "shared")
+            let sent = (cid: try TestTree.file("sent"), bytes: Array("sent".utf8))
+            let new = try next.blocks(missingIn: [base])
+            let archive = CARWriter.archive(roots: [try next.root()], blocks: new + [sent])
+            let output = try await team.upload(archive, "format=car&name=b&base=other")
+                .json(AddedOutput.self)
+            let sizes = try Dictionary(next.blocks().map { ($0.cid, $0.bytes.count) }) { $1 }
+            let stored = new.reduce(0) { $0 + $1.bytes.count }
+            #expect(output.reusedBytes == UInt64(sizes.values.reduce(0, +) - stored))
+            #expect(try await team.send(.get, "/bases/b/blocks").body.count == 32 * sizes.count)
+            try await api.expectContent(next)
+        }
+    }
+
     @Test func aVersionWithAnUnreachableBlockIsFlat() async throws {
         try await run { api, team in
             let extra = (cid: try TestTree.file("extra"), bytes: Array("extra".utf8))

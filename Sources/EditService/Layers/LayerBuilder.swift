@@ -46,6 +46,9 @@ package final class LayerBuilder: BlockSink {
     var borrowing = Borrowing()
     /// Finds a block in the upload's base. `put` then borrows its shard instead of storing it.
     package var locateInBase: ((CID) async throws -> IndexedBlock?)?
+    /// Set by an owner that drops duplicates itself. The layer then keeps no table of its blocks, and
+    /// cannot answer `contains`.
+    package var expectsDistinctBlocks = false
 
     /// - Parameter buffers: Keeps the blocks in memory, and opens the upload only when they exceed
     ///   `Payload.memoryByteLimit` or the owner calls `open`.
@@ -91,12 +94,13 @@ package final class LayerBuilder: BlockSink {
     // MARK: Blocks
 
     package func contains(_ cid: CID) throws -> Bool {
-        try seen.lookup(SpillKey(keys.key(of: cid))) != nil
+        precondition(!expectsDistinctBlocks, "the layer has no table of its blocks")
+        return try seen.lookup(SpillKey(keys.key(of: cid))) != nil
     }
 
     /// Whether this is the first mention of a block. If so, the caller stores, replays or lists it.
     package func isNew(_ cid: CID) throws -> Bool {
-        try seen.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
+        try expectsDistinctBlocks || seen.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
     }
 
     /// Stores a block unless the layer has it. The caller also adds the blocks that it links to.
