@@ -61,7 +61,11 @@ struct TokensCommand: AsyncParsableCommand {
     struct Add: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "add",
-            abstract: "Create a token and print its secret, which is shown only once.")
+            abstract: "Create a token and print its secret, which is shown only once.",
+            discussion: """
+                In a pattern, * also matches /, and a comma is an ordinary character. A token with \
+                only --read-dataset patterns writes nothing. An admin token cannot be restricted.
+                """)
 
         @Argument(help: "Comma-separated scopes: read, ingest, import, manage, metrics or admin.")
         var scopes: String

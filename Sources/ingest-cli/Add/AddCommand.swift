@@ -73,7 +73,7 @@ struct AddCommand: AsyncParsableCommand {
 
     @Flag(
         help:
-            "Print the root, where the shards would go and what they would survive, without uploading."
+            "Print the root, and estimate the shards and what they would survive, without uploading."
     )
     var dryRun = false
 

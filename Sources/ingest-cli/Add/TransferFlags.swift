@@ -19,7 +19,7 @@ struct TransferFlags: ParsableArguments {
                 + "immediately if the service is unreachable at the start."))
     var retryFor: String?
 
-    @Option(help: "Maximum upload rate in bytes per second, e.g. 500KiB or 20MB.")
+    @Option(help: "Maximum upload rate of all streams in bytes per second, e.g. 500KiB or 20MB.")
     var limitUpload: String?
 
     @Option(
@@ -29,7 +29,9 @@ struct TransferFlags: ParsableArguments {
                 + "that raises the rate.", valueName: "count"))
     var streams: Int?
 
-    @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
+    @Flag(
+        inversion: .prefixedNo,
+        help: "Show a progress bar, or a line per minute in a pipe. Default: on a terminal.")
     var progress: Bool?
 
     @Flag(name: .shortAndLong, help: "List every entry on a terminal too, as in a pipe or a file.")
