@@ -136,9 +136,15 @@ package final class CapacityLedger: Sendable {
     func measuredCapacity() async throws -> Int { try await measure().byteCount }
 
     /// - Returns: Also by how much the capacity may be too low, because a file that has arrived and is
-    ///   not sealed yet takes both its reservation and free space.
+    ///   not sealed yet takes both its reservation and free space. On a shared file system, each
+    ///   holder sees its share of the others' files too.
     private func measure() async throws -> (byteCount: Int, uncertainByteCount: Int) {
         let (room, written) = try await measuredRoom()
+        let reservedOnDaemon = try await driver.read(.applied) { [id] state in
+            state.withDisks([state.owner(of: id)]).reduce(0) {
+                $0 + (state.peer($1)?.reservedByteCount ?? 0)
+            }
+        }
         return try await workers.run { [self] in
             let space = try capacity.loadSpace()
             let byteCount = try capacity.capacityByteCount(
@@ -155,7 +161,8 @@ package final class CapacityLedger: Sendable {
                 spoolByteCount: max(0, space.spoolByteCount(beside: room) + spooled),
                 freeInodeCount: space.freeInodeCount)
             lastLimits.withLock { $0 = limits }
-            return (byteCount, max(0, room.reservedByteCount - room.writtenByteCount))
+            let shared = space.holderCount > 1 ? reservedOnDaemon / space.holderCount : 0
+            return (byteCount, max(shared, room.reservedByteCount - room.writtenByteCount))
         }
     }
 
