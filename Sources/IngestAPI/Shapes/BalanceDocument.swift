@@ -7,13 +7,15 @@ package struct BalanceDocument: Equatable, Sendable, Codable {
     package var isOn: Bool
     /// Bytes that every way to the same evenness has to move.
     package var leastBytes: UInt64
-    /// The next moves in order; all of them where there are fewer than `moveLimit`.
+    /// The next moves in order: at most `moveLimit`, and one for each shard.
     package var moves: [Move]
     package var peers: [Peer]
     /// The same figures for each line of `GET /disks`; absent without disks.
     package var disks: [Peer]?
     /// What the weakest of the moved shards survives afterwards; absent without moves.
     package var toleratedFailures: ToleratedFailures?
+    /// Present if further fragments of the same shards may move afterwards.
+    package var hasFurtherRound: Bool?
 
     /// One copy on its way.
     package struct Move: Equatable, Sendable, Codable {
@@ -71,6 +73,7 @@ package struct BalanceDocument: Equatable, Sendable, Codable {
     private enum CodingKeys: String, CodingKey {
         case moves, peers, disks
         case isOn = "on"
+        case hasFurtherRound = "further_round"
         case leastBytes = "least_bytes"
         case toleratedFailures = "tolerated_failures"
     }

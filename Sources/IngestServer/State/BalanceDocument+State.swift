@@ -42,6 +42,7 @@ extension BalanceDocument {
                 usage(of: state.summary(of: $0), on: state.withDisks([$0.peer]))
             })
         toleratedFailures = plan.tolerance.map { ToleratedFailures($0, hasDisks: state.hasDisks) }
+        if plan.hasFurtherRound { hasFurtherRound = true }
         guard state.hasDisks else { return }
         disks = state.holders.map { usage(of: $0, on: [$0.peer]) }
             .sorted { ($0.name, $0.id) < ($1.name, $1.id) }

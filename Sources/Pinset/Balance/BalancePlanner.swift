@@ -25,6 +25,8 @@ package struct BalancePlanner: Sendable {
         var failedTargets: Set<Int> = []
         /// No target was found, so only a later plan searches again.
         var isStuck = false
+        /// A file of it has had to wait for the move of another fragment of its shard.
+        var hasWaitingFile = false
 
         /// Above 1 for a holder that has more than its capacity, which can be 0.
         func fill(adding byteCount: Int = 0) -> Double {
@@ -49,8 +51,8 @@ package struct BalancePlanner: Sendable {
     private let indexes: [PeerID: Int]
     private var arrangements: [MovableFiles.Arrangement: Int] = [:]
     private var refused: Set<MoveKind> = []
-    /// Files that the plan does not move again.
-    private var settled: Set<CID> = []
+    /// Files that the plan does not move again, and whether it has moved them.
+    private var settled: [CID: Bool] = [:]
 
     /// - Parameters:
     ///   - arrived: Moves whose sources are about to be dropped.
@@ -93,6 +95,10 @@ package struct BalancePlanner: Sendable {
                 fills[source] - fills[emptiestFirst[0]] > PinsetState.balanceTolerance
             else {
                 isFinished = true
+                plan.hasFurtherRound = emptiestFirst.contains {
+                    holders[$0].hasWaitingFile
+                        && fills[$0] - fills[emptiestFirst[0]] > PinsetState.balanceTolerance
+                }
                 return
             }
             let targets = emptiestFirst.prefix {
@@ -138,8 +144,9 @@ package struct BalancePlanner: Sendable {
                 staysOnHost: staysOnHost, staysOnPeer: from.owner == to.owner)
             guard !refused.contains(kind) else { continue }
             let file = group.files.first {
-                evens($0.byteCount, from: source, to: target) && !settled.contains($0.cid)
-                    && state.isNeededByRoot($0.cid)
+                guard evens($0.byteCount, from: source, to: target) else { return false }
+                if settled[$0.cid] == false { holders[source].hasWaitingFile = true }
+                return settled[$0.cid] == nil && state.isNeededByRoot($0.cid)
             }
             guard let file, let record = state.shards[file.cid] else { continue }
             if wouldReplace(record, on: from.peer, by: to.peer, in: state),
@@ -179,7 +186,10 @@ package struct BalancePlanner: Sendable {
         holders[source].usedByteCount -= byteCount
         holders[target].usedByteCount += byteCount
         // Two fragments of one shard could be sent to the same host, so only one of them moves.
-        settled.formUnion([cid] + state.shard(of: file).codings.flatMap(\.fragments))
+        for sibling in state.shard(of: file).codings.flatMap(\.fragments) {
+            settled[sibling] = false
+        }
+        settled[cid] = true
         plan.moves.append(
             CopyMove(
                 shard: cid, fileByteCount: byteCount, from: holders[source].site.peer,

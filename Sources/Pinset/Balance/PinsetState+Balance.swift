@@ -17,6 +17,8 @@ package struct BalancePlan: Equatable, Sendable {
     package var leastByteCount = 0
     /// What the weakest of the moved shards survives after its move; `nil` without moves.
     package var tolerance: Tolerance?
+    /// Whether fragments of the moved shards may follow, because a plan moves one of each.
+    package var hasFurtherRound = false
 }
 
 extension PinsetState {

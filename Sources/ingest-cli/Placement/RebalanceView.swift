@@ -9,7 +9,8 @@ struct RebalanceView {
     private var holders: [BalanceDocument.Peer] { plan.disks ?? plan.peers }
     private var movedByteCount: UInt64 { plan.moves.reduce(0) { $0 + $1.bytes } }
     private var isWaiting: Bool { holders.contains { $0.state != nil && $0.bytesBefore > 0 } }
-    private var isIncomplete: Bool { plan.moves.count >= BalanceDocument.moveLimit }
+    private var isCut: Bool { plan.moves.count >= BalanceDocument.moveLimit }
+    private var isIncomplete: Bool { isCut || plan.hasFurtherRound == true }
 
     /// - Parameter capacity: With the default redundancy.
     func terminalLines(capacity: CapacityDocument?, names: DiskNames) -> [String] {
@@ -35,7 +36,7 @@ struct RebalanceView {
         let what =
             plan.moves.isEmpty
             ? "nothing to move"
-            : isIncomplete
+            : isCut
                 ? "the first \(plan.moves.count) moves, of \(Self.text(movedByteCount))"
                 : "\(plan.moves.count) moves of \(Self.text(movedByteCount))"
         let state =
@@ -99,6 +100,11 @@ struct RebalanceView {
         var texts: [String] = []
         if after < before {
             texts.append("The fullest disk is then at \(after) % instead of \(before) %.")
+        }
+        if isIncomplete {
+            let total = UInt64(clamping: capacity?.moves?.rebalanceBytes ?? 0)
+            let estimate = total > movedByteCount ? ", about \(Self.text(total)) in all" : ""
+            texts.append("Further moves can follow\(estimate).")
         }
         if let capacity, let freed = capacity.bytesAfterRebalance {
             texts.append(

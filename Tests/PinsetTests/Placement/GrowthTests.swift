@@ -80,6 +80,18 @@ struct GrowthTests {
         try Self.expectNoRepair(&cluster)
     }
 
+    /// The small server has two fragments of each shard with 4+2, and one with 2+1.
+    @Test(arguments: [("4+2", true), ("2+1", false)])
+    func aPlanTellsWhetherAnotherRoundFollows(code: String, hasFurtherRound: Bool) throws {
+        var cluster = try Self.cluster(diskSizes: [1 << 20, 1 << 24, 1 << 24])
+        try cluster.add("root", (0..<20).map { "s\($0)" }, as: code)
+        try Self.join(&cluster, diskSize: 1 << 24)
+        let plan = cluster.state.balancePlan(limit: 100)
+        let firstByteCount = plan.moves.reduce(0) { $0 + $1.fileByteCount }
+        #expect(plan.hasFurtherRound == hasFurtherRound)
+        #expect(try (Self.rebalance(&cluster) > firstByteCount) == hasFurtherRound)
+    }
+
     @Test func activatingSharesMovesNothing() throws {
         var cluster = try Self.cluster(diskSizes: [1, 1, 1, 4, 4].map { $0 << 20 }, version: 7)
         try cluster.add("root", (0..<40).map { "s\($0)" }, as: "4+2")
