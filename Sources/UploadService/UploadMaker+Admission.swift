@@ -40,7 +40,8 @@ extension UploadMaker {
     package static func checkRestriction(of token: TokenRecord?, name: String) throws {
         guard let token, !token.admits(name: name) else { return }
         throw token.onlyReads(name: name)
-            ? UploadServiceError.nameIsReadOnly(name) : UploadServiceError.nameNotAdmitted(name)
+            ? UploadServiceError.nameIsReadOnly(name)
+            : UploadServiceError.nameNotAdmitted(name, patterns: token.datasets.map(\.text))
     }
 
     /// Whether a token may continue or abort an upload.

@@ -34,9 +34,12 @@ package struct PlanAnswer: Equatable, Sendable, Codable {
     package var weakerShards: Int?
     /// Absent for a token that may not see the cluster.
     package var servers: [ServerUse]?
+    /// What the quota of the token's owner leaves; absent without one.
+    package var quotaLeftBytes: Int?
 
     private enum CodingKeys: String, CodingKey {
         case shards, disks, erasure, capacity, servers
+        case quotaLeftBytes = "quota_left_bytes"
         case toleratedFailures = "tolerated_failures"
         case weakerShards = "weaker_shards"
         case shardSize = "shard_size"

@@ -76,9 +76,10 @@ struct PlanRoute {
         }
         answer.shardSize = UInt64(options.shardLimitByteCount ?? 0)
         answer.capacity = capacity
-        if let token, token.isRestricted {
-            answer.capacity = capacity.restricted(
-                to: try await maker.peer.driver.read { RemainingQuota(of: token, in: $0) })
+        if let token {
+            let quota = try await maker.peer.driver.read { RemainingQuota(of: token, in: $0) }
+            answer.quotaLeftBytes = quota?.byteCount
+            if token.isRestricted { answer.capacity = capacity.restricted(to: quota) }
         }
         if seesCluster {
             // Without a change, the servers are shown as they are, before any pending moves.

@@ -7,7 +7,7 @@ package struct RemainingQuota: Sendable {
     private static let smallestChargeByteCount = 4 * Charge.itemByteCount
 
     let quotaByteCount: Int
-    let byteCount: Int
+    package let byteCount: Int
 
     package init(quotaByteCount: Int, usedByteCount: Int) {
         self.quotaByteCount = quotaByteCount

@@ -32,7 +32,7 @@ package enum UploadServiceError: CodedError, Equatable {
     case requestTooLong(length: Int, offset: Int, byteCount: Int)
     case unexpectedRoot(CID, expected: CID)
     case pinnedLonger(CID, until: WallTime?)
-    case nameNotAdmitted(String)
+    case nameNotAdmitted(String, patterns: [String])
     case nameIsReadOnly(String)
     case inheritedPolicyUnmet(dataset: String, found: Int, required: Int)
 
@@ -82,11 +82,14 @@ package enum UploadServiceError: CodedError, Equatable {
             "\(root) is already pinned \(end.map { "until \($0)" } ?? "permanently"), and an add "
                 + "never shortens a lifetime; omit the expiry, or change it with "
                 + "`ingest-cli pin update`"
-        case .nameNotAdmitted(let name):
+        case .nameNotAdmitted(let name, let patterns):
             "this token is restricted to certain datasets, "
                 + (name.isEmpty
                     ? "so it cannot pin without a name" : "and '\(name)' is not among them")
-                + "; specify a name that matches its patterns, or use another token"
+                + (patterns.isEmpty
+                    ? "; it can only read, so use another token"
+                    : "; specify a name that matches its patterns "
+                        + "(\(CapacityDocument.list(patterns))), or use another token")
         case .nameIsReadOnly(let name):
             "this token can only read the dataset '\(name)'; write to another dataset, or use "
                 + "another token"

@@ -900,7 +900,7 @@ paths:
       summary: Get the sizes, redundancy and health of a root.
       security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
       parameters:
-        - &without {name: without, in: query, description: 'Comma-separated peers, hosts or disks to treat as failed. A peer is an ID or a name and includes its disks. A disk is an ID, PEER:PATH or a unique path', schema: {type: string}}
+        - &without {name: without, in: query, description: 'Comma-separated peers, hosts, disks or zones to treat as failed. A peer is an ID or a name and includes its disks. A disk is an ID, PEER:PATH or a unique path', schema: {type: string}}
       responses:
         "200":
           description: The dataset.
@@ -1377,7 +1377,7 @@ paths:
         - *editedName
         - *owner
         - *selectedDraft
-        - {name: without, in: query, description: 'Comma-separated peers, hosts or disks to treat as failed. A peer is an ID or a name and includes its disks. A disk is an ID, PEER:PATH or a unique path', schema: {type: string}}
+        - {name: without, in: query, description: 'Comma-separated peers, hosts, disks or zones to treat as failed. A peer is an ID or a name and includes its disks. A disk is an ID, PEER:PATH or a unique path', schema: {type: string}}
         - {name: lost, in: query, description: 'Omit the files that an offline holder could restore. The response can then have empty lines', schema: {type: boolean, default: false}}
       responses:
         "200":
@@ -1665,7 +1665,7 @@ paths:
       security: [{token: [read]}]
       responses:
         "200":
-          description: The planned moves and each peer's utilization before and after them. With disks, disks has the same figures for each, and moves have from_disk and to_disk. tolerated_failures is what the weakest moved shard survives afterwards.
+          description: The planned moves and each peer's utilization before and after them. With disks, disks has the same figures for each, and moves have from_disk and to_disk. tolerated_failures is what the weakest moved shard survives afterwards. further_round is true if other fragments of these shards may follow.
           content: {application/json: {schema: {type: object, required: ['on', least_bytes, moves, peers]}}}
         4XX: *failure
         5XX: *unable
@@ -1877,6 +1877,7 @@ paths:
                   shard_size: {type: integer, description: 'The shard size limit that the upload would get; 0 for none'}
                   capacity: {$ref: '#/components/schemas/Capacity'}
                   tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
+                  quota_left_bytes: {type: integer, description: What the quota of the token's owner leaves; absent without one.}
                   weaker_shards: {type: integer, description: The shards that would survive less because a server is full.}
                   servers: {type: array, description: Raw space. Absent for a token that may not see the cluster., items: {type: object, required: [name, disks, capacity_bytes, used_bytes, added_bytes], properties: {zone: {type: string}, new: {type: boolean}, down_disks: {type: integer}, draining_disks: {type: integer}}}}
         4XX: *failure

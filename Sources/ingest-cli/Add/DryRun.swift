@@ -38,6 +38,12 @@ struct DryRun {
                     "the shards are estimates: each stream of an upload fills shards of its own")
             }
             try print(plan, placement, version.map { VersionReport($0.summary) })
+            if let left = placement.answer.quotaLeftBytes, plan.payloadByteCount > left {
+                Console.shared.warn(
+                    "these \(ByteCountText.text(plan.payloadByteCount)) exceed your quota, which "
+                        + "leaves \(ByteCountText.text(left)); remove data, or ask for a larger quota"
+                )
+            }
             if let warning = placement.warning { Console.shared.warn(warning) }
         }
         return isPartial
