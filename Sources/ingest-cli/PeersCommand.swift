@@ -63,7 +63,8 @@ struct PeersCommand: AsyncParsableCommand {
         var acceptWeaker = false
 
         func run() async throws {
-            try await member.perform("removed") { client, peer in
+            try await member.perform("removed") { anyClient, peer in
+                let client = try await anyClient.avoiding(peer: peer)
                 let outlook = try await client.drainOutlook(peer: peer)
                 try await client.removePeer(
                     peer, acceptingLoss: acceptLoss, acceptingWeaker: acceptWeaker)
@@ -144,6 +145,16 @@ extension ServiceClient {
             throw CommandOutcome(.local, "no server matches '\(text)'; ingest-cli peers lists them")
         }
         return peer.id
+    }
+
+    /// A client whose address leads to another peer, if one of the addresses does.
+    fileprivate func avoiding(peer: String) async throws -> ServiceClient {
+        guard addressCount > 1 else { return self }
+        for client in [self] + (0..<addressCount).map(preferringAddress)
+        where try await client.identity().id != peer {
+            return client
+        }
+        return self
     }
 }
 

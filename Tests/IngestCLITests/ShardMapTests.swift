@@ -72,6 +72,19 @@ struct ShardMapTests {
         #expect(map.contains { $0.hasPrefix("state") && $0.contains("▲") })
     }
 
+    /// Shard 1 has a fragment on each server.
+    @Test(arguments: [
+        (["a", "b", "a"], "2 of its 3 fragments are in zone a"),
+        (["a", "b", "c"], "one of its fragments is on a server that its policy excludes"),
+    ])
+    func aMisplacedShardNamesItsZone(zones: [String], cause: String) {
+        var disks = Self.disks(servers: 3, each: 1)
+        for index in disks.indices { disks[index].zone = zones[index] }
+        var summary = ShardSummary(title: "photos@2", names: DiskNames(disks))
+        summary.add(Self.page(0..<2, of: 2, on: disks))
+        #expect(summary.attentionLines[1].hasSuffix("shard 1: \(cause)"))
+    }
+
     @Test func addedDisksAreParsed() {
         let disks = ClusterChange.Disks(parsing: "box=12x24TB@east")
         #expect(

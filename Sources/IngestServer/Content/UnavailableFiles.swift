@@ -31,7 +31,7 @@ enum UnavailableFiles {
             guard matches.count == 1 else {
                 let cause =
                     matches.isEmpty
-                    ? "is not a peer of this cluster, a host or a disk"
+                    ? "is not a server, a disk or a zone of this cluster"
                     : "names several peers or disks"
                 throw Problem(
                     .badParameter,

@@ -23,7 +23,7 @@ extension PinsetState {
     func peerName(of holder: PeerID) -> String { peer(owner(of: holder))?.name ?? "" }
 
     /// What can fail together under a name: a peer with its disks, else all peers of a host, else
-    /// one disk. Several results mean that the name is ambiguous.
+    /// one disk, else all peers of a zone. Several results mean that the name is ambiguous.
     func failureCandidates(named text: String) -> [Set<PeerID>] {
         let named = members.filter { $0.name == text || $0.peer.description == text }
         guard named.isEmpty else { return named.map { withDisks([$0.peer]) } }
@@ -31,6 +31,10 @@ extension PinsetState {
         guard onHost.isEmpty else { return [withDisks(Set(onHost))] }
         let disks = holders.filter { !$0.isMember }
         let found = disks.map { DiskDocument($0, in: self) }.matching(text).map(\.id)
-        return disks.filter { found.contains($0.peer.description) }.map { [$0.peer] }
+        let inZone = members.filter { $0.zone == text }.map(\.peer)
+        guard found.isEmpty, !inZone.isEmpty else {
+            return disks.filter { found.contains($0.peer.description) }.map { [$0.peer] }
+        }
+        return [withDisks(Set(inZone))]
     }
 }

@@ -88,7 +88,8 @@ struct MemberRoutes: Sendable {
         let member = try await driver.member(text)
         guard member != localID else {
             throw Problem(
-                .conflict, "peer \(member) cannot remove itself; send the request to another peer")
+                .conflict,
+                "peer \(member) cannot remove itself; send the request to another server (--api)")
         }
         let terms = RemovalTerms(query)
         let (isUp, loss) = try await driver.read { state in

@@ -10,8 +10,8 @@ extension DrainDocument {
             after.hosts < 0
             ? "has too few places left" : "will survive \(after.phrase(insteadOf: before))"
         Console.shared.warn(
-            "without \(subject), some data \(result); it now survives \(before.phrase), which no "
-                + "placement on the remaining servers does")
+            "without \(subject), some data \(result); it now survives \(before.phrase), and the "
+                + "remaining servers cannot keep that")
     }
 
     /// States what the data will survive, before a drain begins.

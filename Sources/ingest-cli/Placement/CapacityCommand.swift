@@ -36,8 +36,8 @@ struct CapacityCommand: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Assume that this server or disk (PEER:PATH) is removed. Repeatable.", valueName: "name"
-        ))
+            "Assume that this server or disk (SERVER:PATH) is removed. Repeatable.",
+            valueName: "name"))
     var without: [String] = []
 
     @OptionGroup(title: "Service options") var service: ServiceOptions

@@ -12,7 +12,7 @@ struct CapacityView {
 
     var terminalLines: [String] {
         let further = capacity.weakerSentences(refusal: "Beyond that, uploads are refused")
-        let moves = warnings + moveSentences + [comparison].compactMap(\.self)
+        let moves = warnings + moveSentences + [comparison, zoneLoss].compactMap(\.self)
         let table = servers.map { [""] + self.table(of: $0).shownLines } ?? []
         return capacity.briefLines + Self.wrapped(further + outageSentences + moves) + table
     }
@@ -96,6 +96,16 @@ struct CapacityView {
         guard !isRemoval, equallySafe < today.bytes - today.bytes / 50 else { return text }
         return text
             + " The change reduces that to \(ByteCountText.text(equallySafe)), because shards would first spread more widely."
+    }
+
+    /// Set if the change costs the tolerance of a zone, and not also that of a server.
+    private var zoneLoss: String? {
+        guard let before = present?.tiers.first?.toleratedFailures,
+            let after = capacity.tiers.first?.toleratedFailures,
+            after.zones < before.zones, after.hosts >= before.hosts
+        else { return nil }
+        return
+            "With it, the protection is weaker: shards survive \(after.phrase(insteadOf: before))."
     }
 
     private func table(of servers: [ServerUse]) -> TextTable {

@@ -12,6 +12,7 @@ struct DiskNames {
 
     struct Server {
         let name: String
+        let zone: String?
         let disks: [Disk]
     }
 
@@ -20,6 +21,8 @@ struct DiskNames {
 
     private var documents: [String: DiskDocument]
     private let listed: Set<String>
+    /// By peer, for a token that may not list the disks.
+    private var zones: [String: String] = [:]
 
     init(_ disks: [DiskDocument]) {
         documents = Dictionary(disks.map { ($0.id, $0) }) { first, _ in first }
@@ -32,8 +35,20 @@ struct DiskNames {
         } catch ClientError.refused(let document) where [403, 404].contains(document.status) {
             // A restricted token and an older service leave only the names in a shard table.
             self.init([])
+            zones = try await Self.loadZones(from: client)
         }
     }
+
+    private static func loadZones(from client: ServiceClient) async throws -> [String: String] {
+        do {
+            return try await client.peers().reduce(into: [:]) { $0[$1.id] = $1.storage?.zone }
+        } catch ClientError.refused(let document) where document.status == 403 {
+            return [:]
+        }
+    }
+
+    /// Whether the capacity and use of the disks are known.
+    var hasUse: Bool { !listed.isEmpty }
 
     var showsDisks: Bool { documents.count <= Self.rowLimit && servers.count < documents.count }
 
@@ -68,6 +83,7 @@ struct DiskNames {
             }
             return Server(
                 name: hasOnePeer ? Self.peerName(of: own[0]) : host,
+                zone: own[0].zone ?? zones[own[0].peer],
                 disks: disks.sorted { Self.sortKey($0.label) < Self.sortKey($1.label) })
         }
         .sorted { Self.sortKey($0.name) < Self.sortKey($1.name) }

@@ -61,8 +61,10 @@ struct ShardExplanation {
             }
             guard let width = disks.map(\.label.count).max() else { continue }
             let count = disks.reduce(0) { $0 + files[$1.id, default: []].count }
+            let zone = server.zone.map { ", in zone \($0)" } ?? ""
             lines.append(
-                "\(server.name): \(count.counting(why.erasure == nil ? "replica" : "fragment"))")
+                "\(server.name)\(zone): \(count.counting(why.erasure == nil ? "replica" : "fragment"))"
+            )
             for disk in disks {
                 let label =
                     server.disks.count == 1

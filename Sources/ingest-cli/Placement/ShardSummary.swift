@@ -101,8 +101,9 @@ struct ShardSummary {
         var text = TextTable(head)
         text.rightAligned = showsDisks ? [2, 3] : [1, 2, 3]
         let hasSecond = servers.contains { $0.disks.count > 1 }
+        let omitted = (hasSecond ? [] : [second]) + (names.hasUse ? [] : ["DISK USE"])
         text.terminalLayout = TerminalLayout(
-            columns: head.filter { hasSecond || $0 != second }, elastic: ["SERVER", "DISK"])
+            columns: head.filter { !omitted.contains($0) }, elastic: ["SERVER", "DISK"])
         for server in servers {
             let usedCount = server.disks.count { holdings[$0.id] != nil }
             if showsDisks {
@@ -162,17 +163,7 @@ struct ShardSummary {
                 .filter { !$0.1.isEmpty }
         }
         if state == .misplaced {
-            guard
-                let (server, disks) = places({ _ in true }).max(by: {
-                    $0.disks.count < $1.disks.count
-                }), disks.count > 1
-            else {
-                return "its \(noun)s share a zone, or one is on a server that its policy excludes"
-            }
-            // A fragment that is being moved has two copies.
-            let fragmentCount = Set(shard.peers.compactMap(\.fragment)).count
-            let count = fragmentCount > 0 ? fragmentCount : shard.peers.count
-            return "\(disks.count) of its \(count.counting(noun)) are on \(server.name)"
+            return crowding(of: shard, noun: noun, places { _ in true }.map { ($0, $1.count) })
         }
         let faults = [("lost", "offline"), ("damaged", "damaged")].compactMap {
             value, word -> String? in
@@ -183,5 +174,28 @@ struct ShardSummary {
         }
         return ([shard.peers.count { $0.state == "stored" }.counting("readable \(noun)")] + faults)
             .joined(separator: "; ")
+    }
+
+    /// Names the fullest server, or the fullest zone if the shard survives every server.
+    private static func crowding(
+        of shard: ShardTable.Shard, noun: String, _ places: [(server: DiskNames.Server, count: Int)]
+    ) -> String {
+        // A fragment that is being moved has two copies.
+        let fragmentCount = Set(shard.peers.compactMap(\.fragment)).count
+        let count = fragmentCount > 0 ? fragmentCount : shard.peers.count
+        let dataCount = shard.erasure.flatMap { Int($0.prefix(while: \.isNumber)) } ?? 1
+        let onServer = places.max { $0.count < $1.count }
+        let inZones = places.reduce(into: [String: Int]()) { counts, place in
+            if let zone = place.server.zone { counts[zone, default: 0] += place.count }
+        }
+        if let (zone, inZone) = inZones.max(by: { ($0.value, $1.key) < ($1.value, $0.key) }),
+            let onServer, onServer.count <= count - dataCount, inZone > onServer.count
+        {
+            return "\(inZone) of its \(count.counting(noun)) are in zone \(zone)"
+        }
+        guard let onServer, onServer.count > 1 else {
+            return "one of its \(noun)s is on a server that its policy excludes"
+        }
+        return "\(onServer.count) of its \(count.counting(noun)) are on \(onServer.server.name)"
     }
 }

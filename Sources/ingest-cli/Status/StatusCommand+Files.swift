@@ -52,7 +52,7 @@ extension StatusCommand {
         Console.shared.printError("every file of \(subject) can be read\(condition)")
     }
 
-    /// The ID of a peer or a disk, or the IDs of the peers on a host.
+    /// The ID of a peer or a disk, or the IDs of the peers on a host or in a zone.
     private static func ids(named name: String, _ client: ServiceClient) async throws -> [String] {
         if (try? PeerID(name)) != nil { return [name] }
         let peers = try await client.peers()
@@ -67,9 +67,11 @@ extension StatusCommand {
             // A restricted token cannot list the disks, but the daemon resolves their names.
             return [name]
         }
+        let inZone = peers.filter { $0.storage?.zone == name }
+        if !inZone.isEmpty { return inZone.map(\.id) }
         throw CommandOutcome(
             .local,
-            "no server or disk matches '\(name)'; "
+            "no server, zone or disk matches '\(name)'; "
                 + (peers.haveDisks ? "ingest-cli disks" : "ingest-cli peers") + " lists them")
     }
 }

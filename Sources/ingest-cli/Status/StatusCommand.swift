@@ -42,7 +42,7 @@ struct StatusCommand: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "With --files: assume that this server or disk (SERVER:PATH) has failed. Repeatable.",
+            "With --files: assume that this server, zone or disk (SERVER:PATH) fails. Repeatable.",
             valueName: "name"))
     var without: [String] = []
 

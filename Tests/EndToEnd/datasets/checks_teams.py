@@ -63,6 +63,14 @@ def a_team_sees_its_own_state(bench):
     capacity = json.loads(team.run('capacity', '--enc', 'json')[0])
     fitting = sum(tier['bytes'] for tier in capacity['tiers'])
     expect(7 << 20 < fitting < 8 << 20 and 'quota' in team.run('capacity')[0], 'the capacity is %s', capacity)
+    large = bench.directory / 'large'
+    large.write_bytes(bench.random.randbytes(9 << 20))
+    warning = team.run('add', '--dry-run', '--name', 'lab-large', large)[1]
+    expect('exceed your quota' in warning, 'the dry run does not mention the quota: %s', warning)
+    refusal = team.run('add', '--name', 'large', large, status=REFUSED)[1]
+    expect('(lab-*)' in refusal, 'the refusal does not list the patterns: %s', refusal)
+    shards = run_on_terminal(team, 'shards', 'lab-data', columns=80)[0]
+    expect('STORED' in shards and 'DISK USE' not in shards, 'the table has an empty column: %s', shards)
     why = 'shards', 'why', 'lab-data/file'
     for explanation in team.run(*why)[0], run_on_terminal(team, *why, columns=80)[0]:
         expect('chosen' in explanation, 'the explanation is %s', explanation)

@@ -6,13 +6,14 @@ import re
 
 from catalog import mark
 from cli.checks_client import run_on_terminal
-from client import REFUSED, Client
+from client import PARTIAL, REFUSED, Client
 from cluster import MIB, expect_in_time
 from cluster_version import expect_newest_version
 from daemon import eventually, expect
 from disks.checks_capacity import expect_words, fitting, on_terminal, source
 from disks.servers import Servers, server
 from manual import REPOSITORY, examples
+from standing import DISK_FAULTS, expects_errors
 
 SMALL_SHARDS = {'INGESTD_CLUSTER_SHARD_SIZE': '4MiB'}
 # Amounts, bars and names, which depend on the placement.
@@ -31,7 +32,7 @@ def expect_transcript(client, page, command, mask=r'^\b$'):
     """`REWRITE_TRANSCRIPTS=1` replaces a complete transcript with the real one."""
     def lines(text):
         # The gain of this rebalance is so small that it may not be reported.
-        kept = [line for line in text.splitlines() if not line.startswith(('After `rebalance`', 'Afterwards'))]
+        kept = [line for line in text.splitlines() if not line.startswith(('After `rebalance`', 'In the end'))]
         return [' '.join(re.sub(mask, ' ', line).split()) for line in kept]
     prompt = f'$ ingest-cli {command}\n'
     shown = next(text for text in examples(page, None, ['console']) if text.startswith(prompt))
@@ -62,7 +63,7 @@ def the_transcripts_of_growing_a_cluster_are_real(bench):
         daemon.expect_disks(disks=four.disks)
         expect(fitting(client) == promised['tiers'][0]['bytes'], 'the plan was %s', promised)
         shown = on_terminal(client, 'rebalance')
-        expect_words(shown, 'A rebalance would move', 'four', 'The fullest disk is then at', 'survives 1 server')
+        expect_words(shown, 'would first move', 'four', 'The fullest disk is then at', 'survives 1 server')
         expect_transcript(client, 'docs/operations/maintenance.md', 'rebalance', PLACED + r'|(\w+-)?d\d')
 
 
@@ -132,6 +133,35 @@ def a_plan_refuses_unknown_and_contradictory_names(bench):
         expect_words(shown, 'ZONE', 'server east 3', 'two (new) west 1')
 
 
+@mark('ci')
+def the_loss_of_a_zone_is_named(bench):
+    with Servers(bench, peers=4, disks=2, erasure='4+2', zones='abca', capacities=[64 * MIB] * 4) as cluster:
+        for peer in cluster.peers:
+            expect_newest_version(peer)
+        client = Client(bench, cluster.peers[0].api)
+        client.add('--name', 'set', source(bench, 'set', 2 * MIB))
+        expect_words(on_terminal(client, 'capacity', '--without', 'p1'), 'the protection is weaker', 'but no zone')
+        expect_words(on_terminal(client, 'shards', 'why', 'set/data'), 'p1, in zone b: 2 fragments')
+        client.run('status', 'set', '--files', '--without', 'a')
+        lost = client.run('status', 'set', '--files', '--without', 'a', '--without', 'b', status=PARTIAL)[0]
+        expect('data' in lost, 'without two zones, the unreadable files are: %s', lost)
+
+
+@expects_errors(DISK_FAULTS)
+@mark('ci')
+def a_server_is_removed_through_another_address_of_the_list(bench):
+    with Servers(bench, peers=4, disks=1) as cluster:
+        cluster.expect_voters(3)
+        leaving, other = cluster.peers[3], cluster.peers[0]
+        client = Client(bench, leaving.api)
+        expect_words(client.run('peers', 'rm', 'p3', status=REFUSED)[1], '--api')
+        client.run('peers', 'rm', 'p3', address=f'{leaving.api.url},{other.api.url}')
+        cluster.peers.remove(leaving)
+        leaving.is_meant_to_run = False
+        leaving.wait()
+
+
 CHECKS = [
     the_transcripts_of_growing_a_cluster_are_real, a_plan_predicts_a_drain, a_plan_predicts_repair_and_needs_no_quorum,
-    a_plan_refuses_unknown_and_contradictory_names]
+    a_plan_refuses_unknown_and_contradictory_names, the_loss_of_a_zone_is_named,
+    a_server_is_removed_through_another_address_of_the_list]
