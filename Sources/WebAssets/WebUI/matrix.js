@@ -101,16 +101,17 @@ function column(shard, rows, isTabStop, hasTick) {
   };
   return make("button", attributes,
     make("span", { class: "tick" }, hasTick && shard.number),
-    rows.map((row) => matrixCell(shard.peers.filter(row.holds), shard.erasure, row.isUnfolded)),
+    rows.map((row) => matrixCell(shard.peers.filter(row.holds), shard.erasure, row)),
     shard.state !== "healthy" && make("span", { class: "state" }, STATES[shard.state].symbol));
 }
 
 /** A server can have several files. Its cell shows their number, and their worst state unless it is unfolded. */
-function matrixCell(files, erasure, isUnfolded) {
+function matrixCell(files, erasure, { isUnfolded, canUnfold }) {
   if (isUnfolded) return make("span", { class: "cell count" }, files.length || "");
   if (files.length === 0) return make("span", { class: "cell" });
   const held = files.find((file) => file.state !== "stored") ?? files[0];
-  if (files.length > 1) return make("span", { class: `cell several ${held.state}` }, files.length);
+  // In such a row, the number of a fragment would look like a count.
+  if (files.length > 1 || erasure && canUnfold) return make("span", { class: `cell several ${held.state}` }, files.length);
   return make("span", { class: `cell ${holderKind(held, erasure)} ${held.state}` }, held.fragment);
 }
 

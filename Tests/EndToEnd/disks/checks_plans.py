@@ -13,7 +13,7 @@ from daemon import eventually, expect
 from disks.checks_capacity import expect_words, fitting, on_terminal, source
 from disks.servers import Servers, server
 from manual import REPOSITORY, examples
-from standing import DISK_FAULTS, expects_errors
+from standing import expects_errors
 
 SMALL_SHARDS = {'INGESTD_CLUSTER_SHARD_SIZE': '4MiB'}
 # Amounts, bars and names, which depend on the placement.
@@ -147,7 +147,7 @@ def the_loss_of_a_zone_is_named(bench):
         expect('data' in lost, 'without two zones, the unreadable files are: %s', lost)
 
 
-@expects_errors(DISK_FAULTS)
+@expects_errors(r'it was removed.*disk is offline')
 @mark('ci')
 def a_server_is_removed_through_another_address_of_the_list(bench):
     with Servers(bench, peers=4, disks=1) as cluster:
