@@ -55,6 +55,10 @@ final class PeerConnectionPool: Sendable {
 
     /// - Throws: `OutgoingBodyError` for a failure of the call's body or sink.
     func perform(_ call: PeerCall, at destination: Destination) async throws -> PeerResponse {
+        try await call.traced(to: destination) { try await send($0, to: destination) }
+    }
+
+    private func send(_ call: PeerCall, to destination: Destination) async throws -> PeerResponse {
         var call = call
         call.head.headers.replaceOrAdd(name: "host", value: "peer.ingestd.internal")
         let deadline = NIODeadline.now() + TimeAmount(call.timeout)

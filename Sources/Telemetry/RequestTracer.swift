@@ -116,7 +116,7 @@ package final class RequestSpan: Span {
         }
         guard var ended else { return }
         ended.end = instant().nanosecondsSinceEpoch
-        // The HTTP client records the URL of a forwarded request, including its query.
+        // The peer client records the URL of a forwarded request, including its query.
         for key in ["url.full", "url.query"] {
             guard case .string(let url)? = ended.attributes.get(key) else { continue }
             ended.attributes[key] = Redaction.redact(url)
