@@ -1,5 +1,6 @@
 """The S3 listener as data teams use it: a draft for each job, amendments, syncs and slow readers."""
 
+import os
 import subprocess
 import time
 import urllib.request
@@ -74,6 +75,9 @@ def a_change_of_only_attributes_is_shown_and_can_become_a_version(bench):
 @mark('full')
 def an_unchanged_sync_makes_no_further_version(bench):
     source = synchronize(bench.directory / 'source', {'small': b'a', 'd/large': bench.random.randbytes(2 << 20)})
+    # LastModified has whole seconds, so the AWS CLI uploads a file again that changed in the second of the add.
+    for path in source.rglob('*'):
+        os.utime(path, (time.time() - 60,) * 2)
     with serving(bench) as (daemon, client, s3):
         expect_newest_version(daemon)
         root = client.add('--name', 'set', '--preserve-mode', '--preserve-mtime', source)
