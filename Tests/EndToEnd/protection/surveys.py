@@ -10,7 +10,7 @@ import pathlib
 import threading
 
 from calls import Refused, call
-from daemon import CheckFailed, eventually, expect
+from daemon import CheckFailed, TookTooLong, eventually, expect
 from fragments import code_of
 from protection.tolerances import File, Form, Site, best_tolerance, replica, strongest, tolerance_of, weakest
 from wire import WireError
@@ -46,6 +46,10 @@ class Survey:
             tolerance_of(frozenset(file for file in self.shards[cid].files if file.site.disk not in without))
             for cid in cids
         )
+
+    def layout(self, root):
+        """{CID: files} of the shards of a root."""
+        return {cid: self.shards[cid].files for cid in self.roots[root][1]}
 
     def describe(self, cids):
         """The distinct placements of these shards, as numbers of files on each server."""
@@ -90,24 +94,29 @@ def find_weakening(before, after, destroyed=(), compares_roots=True):
     return None
 
 
-def keep_retained_layouts(api, before, after, position):
+def keep_retained_layouts(api, before, after):
     """A second upload of a root may have another form. The root then keeps its previous layout, which no table
-    lists, until the new one is converted. This puts that layout into the later survey, which began at a
-    position of the log."""
+    lists, until the new one is converted. This puts that layout into the later survey."""
 
     def is_converting(cid, root):
         form, files = after.shards[cid].users[root], after.shards[cid].files
         return sum(file.form.needed == form.needed for file in files) < form.count
 
+    released = {}
     for root in before.roots.keys() & after.roots.keys():
         (_, old_cids), (form, new_cids) = before.roots[root], after.roots[root]
         if old_cids == new_cids or not any(is_converting(cid, root) for cid in new_cids):
             continue
-        if all(api.request('GET', f'/shards/{cid}/why').status == 200 for cid in old_cids):
+        if all(api.request('GET', f'/shards/{cid}/why').status == 200 for cid in set(old_cids) - set(new_cids)):
             after.roots[root] = form, old_cids
             for cid in old_cids:
                 after.shards.setdefault(cid, before.shards[cid])
-        elif _position_of(api) != position:
+        else:
+            released[root] = after.layout(root)
+    # The conversion may have ended since the survey. The log's position cannot tell, because capacity reports move it.
+    if released:
+        current = take_survey(api)
+        if any(root not in current.roots or current.layout(root) != layout for root, layout in released.items()):
             raise Unsteady('a layout was released')
 
 
@@ -188,6 +197,8 @@ class Watch:
         self._apis, self._poll_seconds = apis, poll_seconds
         self._destroyed, self._compares_roots = frozenset(), True
         self._survey = self._failure = None
+        # Why the latest survey that failed did so.
+        self._obstacle = None
         # The positions in the log at which the latest survey began and ended.
         self._start = self._end = -1
         self._lock, self._stop, self._thread = threading.Lock(), threading.Event(), None
@@ -207,7 +218,10 @@ class Watch:
 
     def expect_kept(self):
         """Takes a survey now, and returns it."""
-        eventually(lambda: self._failure or self._compare(), 'no server can be surveyed')
+        try:
+            eventually(lambda: self._failure or self._compare(), 'no server can be surveyed')
+        except TookTooLong as timeout:
+            raise TookTooLong(f'{timeout}: {self._obstacle!r}') from self._obstacle
         if self._failure:
             raise self._failure
         return self._survey
@@ -252,10 +266,12 @@ class Watch:
         """Returns whether a server could be surveyed."""
         with self._lock:
             for api in self._apis():
-                # Servers are killed, and drafts are committed, at any time.
-                with contextlib.suppress(WireError, Refused, Unsteady):
+                try:
                     self._compare_through(api)
                     return True
+                except (WireError, Refused, Unsteady) as error:
+                    # Servers are killed, and drafts are committed, at any time.
+                    self._obstacle = error
             return False
 
     def _compare_through(self, api):
@@ -266,7 +282,7 @@ class Watch:
             return
         survey = take_survey(api)
         if self._survey:
-            keep_retained_layouts(api, self._survey, survey, start)
+            keep_retained_layouts(api, self._survey, survey)
         end = _position_of(api)
         if self._survey and (found := find_weakening(self._survey, survey, self._destroyed, self._compares_roots)):
             self._failure = self._failure or CheckFailed(found)

@@ -1,8 +1,9 @@
 """The judge of "Maintenance never weakens data", on placements whose tolerances are known."""
 
 import unittest
+from unittest import mock
 
-from protection.surveys import Holding, Survey, find_weakening
+from protection.surveys import Holding, Survey, Unsteady, find_weakening, keep_retained_layouts
 from protection.tolerances import File, Form, Site, best_tolerance, replica, tolerance_of
 
 CODE = Form.of_code('8+4')
@@ -60,6 +61,30 @@ class WeakeningTests(unittest.TestCase):
     def test_a_destroyed_disk_protected_nothing(self):
         before, after = survey(fragments(4, 0, 4, 4)), survey(fragments(3, 0, 5, 4))
         self.assertIsNone(find_weakening(before, after, destroyed={SERVERS[0][3].disk}))
+
+
+class RetainedLayoutTests(unittest.TestCase):
+    """The root had fragments, and now has another shard that still waits for its conversion."""
+
+    def setUp(self):
+        self.before = survey(fragments(4, 0, 4, 4))
+        self.after = survey(frozenset([replica(SERVERS[0][0])]), shard='new')
+
+    def judge(self, old_shard_status, current):
+        api = mock.Mock(**{'request.return_value.status': old_shard_status})
+        with mock.patch('protection.surveys.take_survey', return_value=current):
+            keep_retained_layouts(api, self.before, self.after)
+        return find_weakening(self.before, self.after)
+
+    def test_a_retained_layout_protects_the_root(self):
+        self.assertIsNone(self.judge(200, self.after))
+
+    def test_a_release_before_the_conversion_is_judged(self):
+        self.assertIn('root root', self.judge(404, self.after))
+
+    def test_a_conversion_that_ended_meanwhile_needs_another_survey(self):
+        with self.assertRaises(Unsteady):
+            self.judge(404, survey(fragments(4, 0, 4, 4), shard='new'))
 
 
 if __name__ == '__main__':
