@@ -58,6 +58,23 @@ struct SpoolTests {
         #expect(spool.waitingByteCount(beside: [:]) == 60)
     }
 
+    @Test func growingShardsAreRefusedOneAtATime() throws {
+        let (first, second, start) = (name(0), name(0), ContinuousClock.now)
+        try take(50, for: first)
+        try take(50, for: second)
+        #expect(spool.refuses(first, at: start))
+        #expect(!spool.refuses(second, at: start))
+        // A client's retry does not prolong the wait of the others.
+        #expect(spool.refuses(first, at: start + Spool.releaseTime / 2))
+        #expect(spool.refuses(second, at: start + Spool.releaseTime))
+    }
+
+    @Test func aRefusalThatFreesNothingDelaysNoOther() {
+        let now = ContinuousClock.now
+        #expect(spool.refuses(name(0), at: now))
+        #expect(spool.refuses(name(0), at: now))
+    }
+
     @Test func aResumedUploadKeepsItsSpaceOnAFullDisk() throws {
         let shard = name(0)
         try take(60, for: shard)

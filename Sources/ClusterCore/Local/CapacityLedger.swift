@@ -53,6 +53,16 @@ package final class CapacityLedger: Sendable {
     /// - Returns: The length that the file may reach.
     /// - Throws: `SpoolFull`.
     func reserveSpool(_ name: Spool.Name, for request: Spool.Request) async throws -> Int {
+        while true {
+            do {
+                return try await grantSpool(name, for: request)
+            } catch is SpoolFull where !request.isOptional && !spool.refuses(name, at: .now) {
+                try await Task.sleep(for: Spool.releaseTime / 20)
+            }
+        }
+    }
+
+    private func grantSpool(_ name: Spool.Name, for request: Spool.Request) async throws -> Int {
         try await capacityTurns.withLock {
             let (granted, lowersCapacity) = try await self.take(request, for: name)
             if lowersCapacity {

@@ -23,8 +23,13 @@ package final class Spool: Sendable {
     /// A shard that can end early does so when the spool could not hold this many of its size.
     package static let shardCount = 3
 
+    /// The time that a refused upload gets to abort and delete its file.
+    static let releaseTime = Duration.seconds(2)
+
     /// What the file of a shard may grow to.
     private let promised = Mutex<[Name: Int]>([:])
+    /// The latest refusal that will free space.
+    private let lastRefusal = Mutex<(upload: UploadID, time: ContinuousClock.Instant)?>(nil)
 
     /// Bytes that the files may still take.
     ///
@@ -61,6 +66,19 @@ package final class Spool: Sendable {
                 max(needed, request.wantedByteCount), limit, needed + available / ShardRoom.divisor)
             promised[name] = granted
             return granted
+        }
+    }
+
+    /// Decides whether a shard that lacks space is refused now, or requests it again.
+    ///
+    /// Growing shards run out of space together. Refusing one at a time lets the others use its space.
+    func refuses(_ name: Name, at now: ContinuousClock.Instant) -> Bool {
+        let holdsSpace = promised.withLock { $0[name] != nil }
+        return lastRefusal.withLock { last in
+            if last?.upload == name.upload { return true }
+            if let last, now < last.time + Self.releaseTime { return false }
+            if holdsSpace { last = (name.upload, now) }
+            return true
         }
     }
 
