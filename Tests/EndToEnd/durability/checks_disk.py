@@ -414,8 +414,9 @@ class Changes:
         with concurrent.futures.ThreadPoolExecutor(worker_count(self._bench)) as pool:
             list(pool.map(one, range(len(cases)), cases))
         expect(not failures, '%d of %d cases failed:\n%s', len(failures), len(cases), '\n'.join(failures))
-        # Facts are written on a timer, so their changes depend on how long an ingest takes.
-        left = [case for case in missed if case[1] in self.certain and ' /facts' not in case[1]]
+        # Facts are written on a timer and the catalogue merges in the background, so their changes depend on timing.
+        timed = ' /facts', ' /catalogue/run-'
+        left = [case for case in missed if case[1] in self.certain and not any(path in case[1] for path in timed)]
         # Two ingests under a varying load do not establish that a change is certain.
         allowed = self._bench.scaled(0, reduced=len(cases) // 2)
         expect(len(left) <= allowed, '%d of %d cases did not come up in %d runs each: %s',

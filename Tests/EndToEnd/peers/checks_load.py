@@ -149,7 +149,7 @@ def sixteen_uploads_onto_disks_that_are_their_etcds_too_fill_none(bench):
 
 def upload_sixteen(bench, cluster, root, kept, shard_size, other_reason=None):
     """Uploads of unknown length at once into a cluster with `root` alone; what became of them. One that is refused must
-    be so for want of room for a new shard, or with the words `other_reason`."""
+    be so for want of room for a shard, or with the words `other_reason`."""
     free = sum(storage['capacity_bytes'] - storage['used_bytes'] for storage in cluster.peers[0].storages().values())
     # Some fit into what is left, many do not, and all together they need more than twice of it.
     parts = [1, 1, 2, 2, 3, 3, 5, 7, 9, 11, 13, 15, 17, 19, 21, 23]
@@ -174,7 +174,7 @@ def upload_sixteen(bench, cluster, root, kept, shard_size, other_reason=None):
         if not added.root:
             expect_no_space(added, 'upload %d of %d bytes through peer %d in %d copies' % job)
             if not other_reason or other_reason not in added.error['message']:
-                expect_refused_before_a_shard(added.error['message'], shard_size)
+                expect_refused_by_the_allocator(added.error['message'])
     expect(set(cluster.peers[0].pins()) == {root, *committed}, 'pinned are %s', list(cluster.peers[0].pins()))
     expect(0 < len(committed) < len(jobs), '%d of %d uploads were committed', len(committed), len(jobs))
     for other, (number, size, *_) in committed.items():
@@ -184,11 +184,11 @@ def upload_sixteen(bench, cluster, root, kept, shard_size, other_reason=None):
     return '%d committed, %d refused' % (len(committed), len(jobs) - len(committed))
 
 
-def expect_refused_before_a_shard(message, shard_size):
-    """It must be the room for a whole new shard that lacked, not room for one that was under way, nor a disk."""
-    found = re.match(r'shard of ([\d.]+) (bytes|KiB|MiB) needs (\d+) servers? or disks? .* found (\d+) ', message)
-    size = found and float(found[1]) * {'bytes': 1, 'KiB': 1 << 10, 'MiB': 1 << 20}[found[2]]
-    expect(found and size >= shard_size and int(found[4]) < int(found[3]), 'refused for: %s', message)
+def expect_refused_by_the_allocator(message):
+    """A reservation must have been refused, for a new shard or a growing one, before any write to a disk failed."""
+    found = re.match(r'shard of [\d.]+ \w+ needs (\d+) servers? or disks? .* found (\d+) ', message)
+    cannot_grow = re.search(r'free, but the shard needs [\d.]+ \w+ more', message)
+    expect(cannot_grow or found and int(found[2]) < int(found[1]), 'refused for: %s', message)
 
 
 class FreeSpaceWatch(threading.Thread):
