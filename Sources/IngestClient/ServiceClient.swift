@@ -39,6 +39,15 @@ package final class ServiceClient: Sendable {
         for endpoint in selector.endpoints { await endpoint.shutDown() }
     }
 
+    /// The bytes of all requests that wait for room in a socket.
+    var backlogByteCount: Int {
+        get async {
+            var total = 0
+            for endpoint in selector.endpoints { total += await endpoint.backlog.byteCount }
+            return total
+        }
+    }
+
     /// The address in use, for messages.
     package var address: String { selector.current.address }
 

@@ -25,7 +25,7 @@ struct StreamDemandTests {
                 let now = start + .seconds(second) + .milliseconds(50 * step)
                 if acknowledged == 0 {
                     let sent = Int(progress) + demand.streamCount * socketBufferByteCount
-                    demand.noteFirstWait(sentByteCount: sent, at: now)
+                    demand.noteFirstWait(backlogByteCount: max(0, round - sent), at: now)
                 } else if byteCount > 0 {
                     demand.noteAcknowledgement(totalByteCount: acknowledged, at: now)
                 }
@@ -44,15 +44,25 @@ struct StreamDemandTests {
             counts(seconds: 3600) { _, second in 250 + Double(second * 37 % 100) }.last ?? 0 <= 4)
     }
 
-    @Test func aSlowStartOpensStreamsBeforeTheFirstUnitIsLate() {
+    /// The number of streams after the backlogs, in MiB, have been seen 50 ms apart.
+    private func count(afterBacklogs backlogs: [Int]) -> Int {
         var demand = StreamDemand(limit: 8)
         let start = ContinuousClock.now
-        // The time that the streams take to open says nothing about the link.
-        demand.noteFirstWait(sentByteCount: 0, at: start - .seconds(1))
-        demand.noteFirstWait(sentByteCount: 8 << 20, at: start)
-        #expect(demand.streamCount == 2)
-        demand.noteFirstWait(sentByteCount: 10 << 20, at: start + .milliseconds(150))
-        #expect(demand.streamCount == 8)
+        for (step, backlog) in backlogs.enumerated() {
+            demand.noteFirstWait(
+                backlogByteCount: backlog << 20, at: start + .milliseconds(50 * step))
+        }
+        return demand.streamCount
+    }
+
+    @Test(arguments: [[30, 29, 28], [10, 10, 7], [0, 12, 24, 24, 23]])
+    func aSlowStartOpensStreamsWhateverTheSocketsBuffer(backlogs: [Int]) {
+        #expect(count(afterBacklogs: backlogs.dropLast()) == 2)
+        #expect(count(afterBacklogs: backlogs) == 8)
+    }
+
+    @Test func aFastLinkWithASlowSyncOpensNoStream() {
+        #expect(count(afterBacklogs: [24, 20, 16, 12, 8, 4, 0, 0, 0, 0, 0]) == 2)
     }
 
     @Test(arguments: [4 << 20, 16 << 20])

@@ -17,6 +17,7 @@ final class ServiceEndpoint: Sendable {
     private static let probeTimeout = TimeAmount.seconds(3)
 
     let configuration: ServiceConfiguration
+    let backlog = SendBacklog()
     /// Once the service has responded, the address is known to have the right scheme.
     private let hasResponded = Atomic(false)
 
@@ -25,7 +26,7 @@ final class ServiceEndpoint: Sendable {
 
     init(_ configuration: ServiceConfiguration) throws(ClientError) {
         self.configuration = configuration
-        clients = Mutex(([try Self.makeClient(configuration)], configuration.caFile?.text))
+        clients = Mutex(([try Self.makeClient(configuration, backlog)], configuration.caFile?.text))
     }
 
     var http: HTTPClient { clients.withLock { $0.all[$0.all.count - 1] } }
@@ -48,15 +49,15 @@ final class ServiceEndpoint: Sendable {
         reloaded.caFile?.text = text
         return clients.withLock { clients in
             // The file may be in the middle of its replacement. The original error then stands.
-            if text != clients.authorities, let client = try? Self.makeClient(reloaded) {
+            if text != clients.authorities, let client = try? Self.makeClient(reloaded, backlog) {
                 clients = (clients.all + [client], text)
             }
             return clients.all.last !== used
         }
     }
 
-    private static func makeClient(_ configuration: ServiceConfiguration) throws(ClientError)
-        -> HTTPClient
+    private static func makeClient(_ configuration: ServiceConfiguration, _ backlog: SendBacklog)
+        throws(ClientError) -> HTTPClient
     {
         var settings = HTTPClient.Configuration(
             tlsConfiguration: try configuration.tlsConfiguration(),
@@ -80,8 +81,9 @@ final class ServiceEndpoint: Sendable {
         let hangs =
             configuration.alternatives.isEmpty ? nil : HangDetector(configuration)
         settings.http1_1ConnectionDebugInitializer = { channel in
+            backlog.watch(channel)
             // Answers carry whole datasets: large receives cost a third of small ones.
-            channel.setOption(
+            return channel.setOption(
                 .recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: 256 << 10)
             ).flatMap {
                 // While a body waits for room, no other timer runs: neither for a network that is gone nor for

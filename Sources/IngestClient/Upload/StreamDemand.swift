@@ -3,10 +3,10 @@
 struct StreamDemand {
     typealias Instant = ContinuousClock.Instant
 
-    /// A link is slow if it takes less from each stream at the start, socket buffers included, or if its
-    /// first unit takes longer. Samples would take many seconds there, and a shard costs the servers
-    /// little in comparison.
-    private static let slowStart = (byteCount: 6 << 20, duration: Duration.milliseconds(150))
+    /// A link is slow if the first streams need longer to send this much each, or if their first units
+    /// take longer. Samples would take many seconds there, and a shard costs the servers little in
+    /// comparison.
+    private static let slowStep = (byteCount: 3 << 20, duration: Duration.milliseconds(100))
     private static let slowUnitDuration = Duration.milliseconds(600)
     private static let slowLinkStreamCount = 12
     /// What a stream carries even on a long link.
@@ -18,6 +18,8 @@ struct StreamDemand {
     private var limit: Int
     private let rateLimit: Int
     private var firstByteTime: Instant?
+    /// The start of the current step. Socket buffers of any size only delay it.
+    private var step: (time: Instant, backlogByteCount: Int)?
     private var sample: (start: Instant, acknowledgedByteCount: Int)?
     /// The bytes per second that justify the next step.
     private var requiredRate = 0.0
@@ -41,17 +43,22 @@ struct StreamDemand {
         streamCount = count
     }
 
-    /// Call it repeatedly while a unit waits before the first acknowledgement.
+    /// Call it repeatedly while a unit waits, from the first byte until the first acknowledgement.
     ///
-    /// - Parameter sentByteCount: Of all streams.
-    mutating func noteFirstWait(sentByteCount: Int, at now: Instant) {
-        guard sentByteCount > 0 else { return }
-        let duration = now - (firstByteTime ?? now)
-        firstByteTime = now - duration
-        let isBehind = sentByteCount < Self.slowStart.byteCount * streamCount
-        guard duration >= (isBehind ? Self.slowStart.duration : Self.slowUnitDuration) else {
-            return
+    /// - Parameter backlogByteCount: What waits for room in the sockets.
+    mutating func noteFirstWait(backlogByteCount: Int, at now: Instant) {
+        let start = firstByteTime ?? now
+        firstByteTime = start
+        let stepByteCount = Self.slowStep.byteCount * streamCount
+        var last = step ?? (now, backlogByteCount)
+        // A backlog that is empty or has grown says nothing about the link.
+        let sentByteCount = last.backlogByteCount - backlogByteCount
+        if backlogByteCount == 0 || !(0..<stepByteCount).contains(sentByteCount) {
+            last = (now, backlogByteCount)
         }
+        step = last
+        guard now - last.time >= Self.slowStep.duration || now - start >= Self.slowUnitDuration
+        else { return }
         let useful = min(limit, Self.slowLinkStreamCount, rateLimit / Self.leastBytesPerSecond)
         streamCount = max(streamCount, useful)
     }

@@ -33,7 +33,7 @@ final class StreamGroup: LeafStreams {
         }
     }
 
-    private static let checkInterval = Duration.milliseconds(25)
+    private static let checkInterval = Duration.milliseconds(10)
 
     private let context: UploadContext
     private let parameters: AddParameters
@@ -160,8 +160,10 @@ final class StreamGroup: LeafStreams {
         }
         defer { timer.cancel() }
         try await awaitEvent()
-        guard acknowledgedByteCount == 0 else { return }
-        demand.noteFirstWait(sentByteCount: firstUnits.reduce(0) { $0 + $1.byteCount }, at: .now)
+        guard acknowledgedByteCount == 0, firstUnits.contains(where: { $0.byteCount > 0 }) else {
+            return
+        }
+        demand.noteFirstWait(backlogByteCount: await context.client.backlogByteCount, at: .now)
     }
 
     private func start(_ stream: UploadStream) {
