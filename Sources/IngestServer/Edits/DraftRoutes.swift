@@ -135,17 +135,21 @@ extension CatalogRoutes {
 
     /// - Parameter name: `nil` selects the dataset's only draft that is not temporary.
     func draft(named name: String?, of dataset: Dataset) async throws -> Draft {
-        let drafts = try await driver.read { state in
+        let (drafts, userDrafts) = try await driver.read { state in
             name == nil
-                ? state.implicitDrafts(of: dataset.id)
-                : state.drafts(of: dataset.id).filter { $0.id.name == name }
+                ? (state.implicitDrafts(of: dataset.id), state.userDrafts(of: dataset.id))
+                : (state.drafts(of: dataset.id).filter { $0.id.name == name }, [])
+        }
+        func askToSelect(among drafts: [Draft], _ description: String) -> String {
+            let names = drafts.prefix(10).map(\.id.name).joined(separator: ", ")
+            return "the dataset '\(dataset.name)' has \(description) (\(names)); select one with "
+                + "--draft or ?draft="
         }
         guard drafts.count <= 1 else {
-            let names = drafts.prefix(10).map(\.id.name).joined(separator: ", ")
-            throw Problem(
-                .ambiguousReference,
-                "the dataset '\(dataset.name)' has \(drafts.count) drafts (\(names)); select one with "
-                    + "--draft or ?draft=")
+            throw Problem(.ambiguousReference, askToSelect(among: drafts, "\(drafts.count) drafts"))
+        }
+        if drafts.isEmpty, !userDrafts.isEmpty {
+            throw Problem(.draftNotFound, askToSelect(among: userDrafts, "only temporary drafts"))
         }
         guard let draft = drafts.first else {
             throw DatasetEditError.noDraft(

@@ -94,7 +94,7 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
             "draft '\(draft)' was written with other CID options (\(expected)); use the same ones"
         case .hasDraft(let dataset, let draft):
             "dataset '\(dataset)' has uncommitted changes in draft '\(draft)'; commit them, or "
-                + "remove them with `ingest-cli draft discard`"
+                + "remove them with `ingest-cli draft discard NAME --draft \(draft)`"
         case .datasetGone(let name):
             // Clients recognize this refusal by its wording, in `FailureKind`.
             "dataset '\(name)' was removed or transferred during the write, which has changed "

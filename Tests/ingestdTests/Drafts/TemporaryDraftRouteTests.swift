@@ -54,6 +54,18 @@ struct TemporaryDraftRouteTests {
         }
     }
 
+    @Test func refusalsLeadToTheDiscardOfAnAbandonedDraft() async throws {
+        try await InProcessAPI.run { api in
+            try await api.put(["a": "1"], "name=d&target=/")
+            try await api.put(["b": "2"], "name=d&target=/&draft=job&temporary=true")
+            let removal = try await api.send(.delete, "/catalog/d")
+            #expect(removal.text.contains("draft discard NAME --draft job"))
+            let discard = try await api.send(.delete, "/drafts?name=d")
+            #expect(discard.isProblem(.draftNotFound))
+            #expect(discard.text.contains("only temporary drafts (job)"))
+        }
+    }
+
     @Test(arguments: ["temporary=true", "draft=s3&temporary=true"])
     func onlyTheDraftOfAJobCanBeTemporary(query: String) async throws {
         try await InProcessAPI.run { api in
