@@ -68,6 +68,17 @@ struct HealthRemedyTests {
         #expect(issues.first?.drafts == ["s3 of set"])
     }
 
+    @Test(arguments: [false, true])
+    func aTeamLearnsThatAnOutageIsPlanned(isPlanned: Bool) {
+        var observed = HealthObservations(observer: ids[0], members: members)
+        observed.hasQuorum = false
+        observed.members[2].status = .down(since: .zero)
+        observed.members[2].maintenanceEnd = isPlanned ? .zero : nil
+        let remedy = RestrictedHealth(observed, visible: .init()).report.issues.first?.remedy
+        let outage = isPlanned ? "is offline for maintenance" : "is offline"
+        #expect(remedy?.hasSuffix(outage) == true)
+    }
+
     @Test func unknownFilesAreNeverCalledDispensable() {
         let notes = assess { $0.disk.unknownShardCount = 1 }.notes
         #expect(notes.count == 1 && notes[0].contains("only copy") && !notes[0].contains("delete"))

@@ -108,7 +108,10 @@ struct RestrictedHealth {
         }
         let names = (Array(model.offline) + disks.map(\.peer)).map(model.label).sorted()
         guard !names.isEmpty else { return "" }
+        let planned = observed.members.filter(\.isInMaintenance).map(\.peer)
+        let isPlanned = disks.isEmpty && model.offline.isSubset(of: planned)
         return " that \(CapacityDocument.list(names)) \(names.count == 1 ? "is" : "are") offline"
+            + (isPlanned ? " for maintenance" : "")
     }
 
     private var codecIssues: [HealthIssue] {
