@@ -32,6 +32,14 @@ struct ArgumentTests {
         #expect(try S3Command.Presign.parse(["photos--1/a@b"]).object == "photos--1/a@b")
     }
 
+    @Test func aPathInPlaceOfAShardNumberGetsAHint() throws {
+        #expect(try ShardsCommand.Why.parse(["photos", "12"]).number == 12)
+        let error = #expect(throws: (any Error).self) {
+            try ShardsCommand.Why.parse(["photos", "a.jpg"])
+        }
+        #expect(ShardsCommand.Why.message(for: try #require(error)).contains("NAME/PATH"))
+    }
+
     @Test func flagsUseTheSharedParsers() throws {
         #expect(try FlagValue.rate("1.5 MB/s", flag: "--limit-upload") == 1_500_000)
         #expect(try FlagValue.duration("7d", flag: "--retry-for") == .seconds(604_800))

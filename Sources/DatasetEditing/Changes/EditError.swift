@@ -20,6 +20,9 @@ package enum EditError: Error, CustomStringConvertible {
         switch self {
         case .missingPath(let path):
             "\(readable(path.joined)) does not exist; list the dataset to check the path"
+        case .typeConflict(let path, .file, _) where path.isRoot:
+            "the dataset is a single file, so it has no paths to change; replace it with `add`, "
+                + "or write to another dataset"
         case .typeConflict(let path, let existing, let needed):
             "\(readable(path.joined)) is a \(existing), but this change needs a \(needed) there; "
                 + (path.isRoot ? "edits need a directory as the root" : "remove it first")

@@ -23,7 +23,12 @@ extension ShardsCommand {
                 "A dataset or root followed by a shard number, the path of a file, or a shard CID.")
         var shard: RawArgument
 
-        @Argument(help: "Shard number, as listed by `ingest-cli shards NAME --all`.")
+        @Argument(
+            help: "Shard number, as listed by `ingest-cli shards NAME --all`.",
+            transform: { text in
+                if let number = Int(text) { return number }
+                throw ValidationError("give a shard number, or name a file as NAME/PATH")
+            })
         var number: Int?
 
         @Flag(help: "Fail unless the archived log reproduces the decision.")
