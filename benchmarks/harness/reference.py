@@ -68,12 +68,17 @@ class Installation:
         url = f"https://{TEST_HOST}:{self.servers[0].port}/add/{dataset}/file"
         subjects.curl("--cacert", str(self.ca_file), *self.authorization, "-T", str(file), url)
 
-    def dataset_names(self) -> set[str]:
-        return {json.loads(line)["name"] for line in self._get("/catalog").splitlines() if line}
-
     def remove(self, *datasets: str) -> None:
-        for dataset in datasets:
-            self.cli("dataset", "rm", "--now", dataset)
+        """Skips those that do not exist. S3 writes wait in a draft, which would block the removal."""
+        for draft in self._list("/drafts"):
+            if draft["dataset"] in datasets:
+                self.cli("draft", "discard", draft["dataset"], "--draft", draft["name"])
+        for dataset in self._list("/catalog"):
+            if dataset["name"] in datasets:
+                self.cli("dataset", "rm", "--now", dataset["name"])
+
+    def _list(self, path: str) -> list[dict[str, str]]:
+        return [json.loads(line) for line in self._get(path).splitlines() if line]
 
     def _get(self, path: str) -> str:
         return fetch(self.ca_file, self.servers[0].port, path, *self.authorization)
