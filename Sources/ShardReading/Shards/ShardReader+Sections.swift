@@ -15,6 +15,15 @@ package struct ListedSection: Equatable, Sendable {
     package let blockByteCount: Int?
 }
 
+/// The sections of one shard, made on demand, because a shard of small files has millions.
+package struct ListedSections: RandomAccessCollection, Sendable {
+    package let startIndex = 0
+    package let endIndex: Int
+    fileprivate let section: @Sendable (Int) -> ListedSection
+
+    package subscript(position: Int) -> ListedSection { section(position) }
+}
+
 extension ShardReader {
     private struct MalformedIndex: Error {}
 
@@ -31,7 +40,7 @@ extension ShardReader {
     /// The shard's CID does not cover the index, so the caller checks each length against another
     /// source. An envelope is listed twice: by its own digest and by that of its block. If the index
     /// is malformed, the shard is scanned instead.
-    package func sections(of shard: CID) async throws -> [ListedSection] {
+    package func sections(of shard: CID) async throws -> ListedSections {
         let placement = try await placement(of: [shard])
         guard let description = placement.shards[shard]?.description else {
             throw BlockReadError.notFound(shard)
@@ -44,12 +53,12 @@ extension ShardReader {
         {
             var sections: [ListedSection] = []
             try await scan(shard) { sections += $0.map(ListedSection.init) }
-            return sections
+            return ListedSections(endIndex: sections.count) { [sections] in sections[$0] }
         }
     }
 
     private func indexedSections(of shard: ShardDescription, at placement: Placement) async throws
-        -> [ListedSection]
+        -> ListedSections
     {
         func read(_ range: Range<Int>) async throws -> ByteBuffer {
             try await fetch([ShardRange(shard: shard.cid, range: range)], at: placement)[0].get()
@@ -127,7 +136,7 @@ extension ShardReader {
 
     private static func sections(
         _ rows: [IndexRow], before end: Int, of shard: ShardDescription, first: BlockEnvelope?
-    ) throws -> [ListedSection] {
+    ) throws -> ListedSections {
         // The first row of each section. An envelope has two rows.
         let starts = rows.indices.filter { $0 == 0 || rows[$0].offset != rows[$0 - 1].offset }
         let leafCount = (shard.blockCount + ListNode.maximumLinks - 1) / ListNode.maximumLinks
@@ -135,8 +144,8 @@ extension ShardReader {
             rows[0].offset == ShardFormat.firstSectionOffset, rows[rows.count - 1].offset < end,
             (starts.dropFirst().first == 2) == (first != nil)
         else { throw MalformedIndex() }
-        var sections: [ListedSection] = []
-        sections.reserveCapacity(rows.count)
+        var entries: [(row: Int, byteCount: Int32, envelopeByteCount: Int32)] = []
+        entries.reserveCapacity(rows.count)
         for number in 0..<shard.blockCount {
             // A full list node follows the first block of the next one.
             let position = number + max(0, number - 1) / ListNode.maximumLinks
@@ -145,15 +154,18 @@ extension ShardReader {
             guard own.count <= 2, range.count <= 2 * BlockEnvelope.maximumByteCount else {
                 throw MalformedIndex()
             }
-            let envelope = own.count == 2 ? try envelopeByteCount(inSectionOf: range.count) : nil
-            for row in rows[own] {
-                sections.append(
-                    ListedSection(
-                        key: row.key, range: range, envelopeByteCount: envelope,
-                        blockByteCount: number == 0 ? first?.blockByteCount : nil))
-            }
+            let envelope = own.count == 2 ? try envelopeByteCount(inSectionOf: range.count) : 0
+            for row in own { entries.append((row, Int32(range.count), Int32(envelope))) }
         }
-        return sections
+        return ListedSections(endIndex: entries.count) { [entries] position in
+            let entry = entries[position]
+            let (offset, key) = rows[entry.row]
+            return ListedSection(
+                key: key, range: offset..<offset + Int(entry.byteCount),
+                envelopeByteCount: entry.envelopeByteCount == 0
+                    ? nil : Int(entry.envelopeByteCount),
+                blockByteCount: offset == rows[0].offset ? first?.blockByteCount : nil)
+        }
     }
 
     private static func envelopeByteCount(inSectionOf byteCount: Int) throws -> Int {

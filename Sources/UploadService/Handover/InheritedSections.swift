@@ -51,7 +51,7 @@ final class InheritedSections: @unchecked Sendable {
         run = SortedRunBuilder(layout: Self.layout, expectedEntryCount: 0, byteOffset: 0).makeRun()
     }
 
-    func addShard(_ sections: [ListedSection]) throws {
+    func addShard(_ sections: some Sequence<ListedSection>) throws {
         shardStarts.append(count)
         for section in sections {
             let byteCount =

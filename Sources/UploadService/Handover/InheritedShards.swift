@@ -90,7 +90,7 @@ package struct InheritedShards: Sendable {
     /// Visits the sections of each shard in order, and excludes the shards that cannot be read.
     mutating func readSections(
         with reader: ShardReader, log: Logger,
-        _ visit: (CID, [ListedSection]) async throws -> Void
+        _ visit: (CID, ListedSections) async throws -> Void
     ) async throws {
         var rest = exchange(&shards, with: [])[...]
         while !rest.isEmpty {
@@ -117,9 +117,9 @@ package struct InheritedShards: Sendable {
     }
 
     private static func read(_ cids: [CID], _ reader: ShardReader) async
-        -> [Result<[ListedSection], any Error>]
+        -> [Result<ListedSections, any Error>]
     {
-        await withTaskGroup(of: (Int, Result<[ListedSection], any Error>).self) { group in
+        await withTaskGroup(of: (Int, Result<ListedSections, any Error>).self) { group in
             for (number, cid) in cids.enumerated() {
                 group.addTask {
                     do {
