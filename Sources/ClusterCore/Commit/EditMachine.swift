@@ -99,7 +99,11 @@ package struct EditMachine: Sendable {
         }
         if !isDryRun, state.mustYield(attempted) { return .wait(Self.yieldDelay) }
         let deferred = DatasetPolicy(deferredBy: writes)
-        if !writes.isEmpty { attempted.request?.deferred = deferred }
+        if !writes.isEmpty {
+            attempted.request?.deferred = deferred
+            // The raise may have replaced a deferred option that was stronger than the old policy.
+            attempted.policy = state.policy(ofCommit: attempted, intent: intent)
+        }
         deferred?.specify(
             in: &attempted, intent: &intent, members: (state.members + state.holders).map(\.peer))
         let listed = [base?.upload].compactMap(\.self) + writes.map(\.id)

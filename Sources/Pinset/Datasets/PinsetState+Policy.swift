@@ -34,6 +34,19 @@ extension PinsetState {
         return result
     }
 
+    /// The policy that a commit inherits, which may have been raised since its request arrived.
+    package func policy(ofCommit options: UploadOptions, intent: AddIntent?) -> AllocationPolicy {
+        guard clusterVersion >= 4, intent?.setsRedundancy != true,
+            let dataset = dataset(writtenWith: options), let current = redundancy(of: dataset),
+            minimumStrength(current) > minimumStrength(options.policy.redundancy)
+        else { return options.policy }
+        let known = Set((members + holders).map(\.peer))
+        let allocations =
+            options.request?.inheritsAllocations == true
+            ? dataset.policy.allocations.filter(known.contains) : options.policy.userAllocations
+        return options.policy.with(current, on: allocations)
+    }
+
     /// The only way to change a dataset's policy. From cluster version 4 on, its drafts follow.
     mutating func save(_ changed: Dataset) {
         let previous = catalog.datasets[changed.id]
