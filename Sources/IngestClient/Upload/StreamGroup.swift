@@ -50,6 +50,9 @@ final class StreamGroup: LeafStreams {
     private var idle: [UploadStream] = []
     /// Unstructured, because they outlive the calls of `send`. `finish` and `stop` await them.
     private var tasks: [ObjectIdentifier: Task<Void, Never>] = [:]
+    private let inFlight = UnitsInFlight()
+    /// Runs `inFlight` from `open` until the group is released.
+    private var sampler: Task<Void, any Error>?
     private var busyCount = 0
     private let counts = Counts()
     private let reports: AsyncStream<Event>.Continuation
@@ -84,6 +87,8 @@ final class StreamGroup: LeafStreams {
         events = stream.makeAsyncIterator()
     }
 
+    deinit { sampler?.cancel() }
+
     var streamCount: Int { streams.count }
     var worthwhileByteCount: Int { context.streamedByteCount }
 
@@ -100,6 +105,9 @@ final class StreamGroup: LeafStreams {
             limit: limit, addressCount: context.client.addressCount,
             rateLimit: context.pace?.bytesPerSecond)
         leader = try await openLeader()
+        sampler = Task { [inFlight, client = context.client] in
+            try await inFlight.run { await client.backlogByteCount }
+        }
         return true
     }
 
@@ -160,7 +168,8 @@ final class StreamGroup: LeafStreams {
         }
         defer { timer.cancel() }
         try await awaitEvent()
-        guard acknowledgedByteCount == 0, firstUnits.contains(where: { $0.byteCount > 0 }) else {
+        guard acknowledgedByteCount == 0, firstUnits.contains(where: { $0.takenByteCount > 0 })
+        else {
             return
         }
         demand.noteFirstWait(backlogByteCount: await context.client.backlogByteCount, at: .now)
@@ -172,7 +181,9 @@ final class StreamGroup: LeafStreams {
         let progress = unit.makeProgress()
         if acknowledgedByteCount == 0 { firstUnits.append(progress) }
         busyCount += 1
-        tasks[ObjectIdentifier(stream)] = Task { [parameters, counts, reports] in
+        tasks[ObjectIdentifier(stream)] = Task { [parameters, counts, reports, inFlight] in
+            inFlight.add(progress)
+            defer { inFlight.remove(progress) }
             let event: Event
             do {
                 let isSent = try await stream.send(

@@ -1,5 +1,4 @@
 import FileImport
-import Synchronization
 
 /// Consecutive CAR sections that one stream sends, and keeps in memory until they are acknowledged.
 struct StreamUnit: Sendable {
@@ -26,7 +25,6 @@ struct StreamUnit: Sendable {
         self.meter = meter
     }
 
-    /// Counts its leaves on the meter as their bytes leave, and only once.
     func makeProgress() -> UnitProgress { UnitProgress(limit: leafByteCount, meter: meter) }
 
     private mutating func append(copying bytes: UnsafeRawBufferPointer) {
@@ -38,24 +36,6 @@ struct StreamUnit: Sendable {
             pieces.append(TransferBuffer(capacity: capacity))
         }
         pieces[pieces.count - 1].storage.writeBytes(bytes)
-    }
-}
-
-final class UnitProgress: Sendable {
-    private let limit: Int
-    private let meter: ProgressMeter?
-    private let countedByteCount = Atomic(0)
-
-    init(limit: Int, meter: ProgressMeter?) {
-        self.limit = limit
-        self.meter = meter
-    }
-
-    var byteCount: Int { countedByteCount.load(ordering: .relaxed) }
-
-    func advance(to position: Int) {
-        let (old, new) = countedByteCount.max(min(position, limit), ordering: .relaxed)
-        meter?.add(new - old)
     }
 }
 
@@ -75,7 +55,7 @@ final class UnitBody: RequestBodySource, @unchecked Sendable {
     }
 
     func next() -> TransferBuffer? {
-        progress.advance(to: min(position, range.upperBound))
+        progress.noteTaken(upTo: min(position, range.upperBound))
         while position < range.upperBound, var piece = pieces.popFirst() {
             let start = position
             position += piece.byteCount

@@ -57,7 +57,7 @@ final class UploadStream: @unchecked Sendable {
                 try await retries.wait(after: error)
             }
         }
-        progress.advance(to: .max)
+        progress.noteAcknowledged()
         return true
     }
 
