@@ -247,6 +247,9 @@ package final class ImportPipeline {
 
     // MARK: Going on elsewhere
 
+    /// The bytes of records that no checkpoint is about to take.
+    package var unclaimedRecordByteCount: Int { mark == nil ? records?.count ?? 0 : 0 }
+
     /// Marks the present position as a checkpoint, without waiting for the workers.
     ///
     /// - Parameter reached: Called by a later `prepare` or `settleCheckpoint`, when the sink has all

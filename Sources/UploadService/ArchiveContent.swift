@@ -100,6 +100,7 @@ final class RawArchiveContent: ResumableContent {
     func abandon() {}
 
     var reading: BodyReading { BodyReading(archive: archive.state) }
+    var unclaimedRecordByteCount: Int { archive.unclaimedRecordByteCount }
 
     func beginCheckpoint(_ reached: @escaping ImportCheckpoint.Handler) async throws {
         try await archive.beginCheckpoint(reached)

@@ -201,6 +201,7 @@ final class ArchiveImport {
     // MARK: Going on elsewhere
 
     var state: CARReader.State { reader.state }
+    var unclaimedRecordByteCount: Int { mark == nil ? records?.count ?? 0 : 0 }
 
     /// See `ImportPipeline.beginCheckpoint`.
     func beginCheckpoint(_ reached: @escaping ImportCheckpoint.Handler) async throws {

@@ -28,6 +28,8 @@ protocol ResumableContent: UploadContent {
     /// Waits until the pending mark, if any, is reached.
     func settleCheckpoint() async throws
     var reading: BodyReading { get }
+    /// The bytes of records in memory that no checkpoint is about to take.
+    var unclaimedRecordByteCount: Int { get }
     /// Repeats steps that were settled before, encoded as a checkpoint gave them.
     func replay(_ records: [UInt8]) async throws
     /// Goes on behind what was repeated.
@@ -41,6 +43,7 @@ protocol ResumableContent: UploadContent {
 
 extension FileTreeContent: ResumableContent {
     var reading: BodyReading { BodyReading(form: reader.state) }
+    var unclaimedRecordByteCount: Int { pipeline.unclaimedRecordByteCount }
 
     func beginCheckpoint(_ reached: @escaping ImportCheckpoint.Handler) async throws {
         try await pipeline.beginCheckpoint(reached)
@@ -72,6 +75,7 @@ final class RawFileContent: ResumableContent {
 
     var contentByteCount: UInt64 { pipeline.contentByteCount }
     var reading: BodyReading { BodyReading() }
+    var unclaimedRecordByteCount: Int { pipeline.unclaimedRecordByteCount }
 
     func prepare() async throws {
         try await pipeline.prepare()

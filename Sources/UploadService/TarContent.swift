@@ -31,6 +31,7 @@ final class TarContent: ResumableContent {
     var contentByteCount: UInt64 { pipeline.contentByteCount }
     var unpackedTotals: UnpackedTotals? { pipeline.unpackedTotals }
     var reading: BodyReading { BodyReading(tar: tar.reader) }
+    var unclaimedRecordByteCount: Int { pipeline.unclaimedRecordByteCount }
 
     func prepare() async throws { try await pipeline.prepare() }
 

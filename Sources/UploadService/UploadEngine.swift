@@ -16,6 +16,8 @@ final class UploadEngine: @unchecked Sendable {
     /// Input between two checkpoints. One is saved while the next input arrives, so twice this
     /// amount can be unacknowledged.
     private static let checkpointByteCount = 32 << 20
+    /// Records stay in memory until a checkpoint, and the nodes of a CAR are as large as their input.
+    private static let checkpointRecordByteCount = 4 << 20
     /// Input that arrives this long after a checkpoint causes another.
     private static let checkpointInterval = Duration.seconds(5)
 
@@ -191,9 +193,10 @@ final class UploadEngine: @unchecked Sendable {
             try await content.prepare()
             try await content.take(piece)
             let isSlow = last.time.duration(to: .now) >= Self.checkpointInterval
-            guard isSlow || takenByteCount - last.offset >= Self.checkpointByteCount else {
-                continue
-            }
+            let isFull =
+                takenByteCount - last.offset >= Self.checkpointByteCount
+                || content.unclaimedRecordByteCount >= Self.checkpointRecordByteCount
+            guard isSlow || isFull else { continue }
             try await completeCheckpoint()
             try await beginCheckpoint(acknowledged)
             // Only further input advances a checkpoint, and a slow client may send none.
