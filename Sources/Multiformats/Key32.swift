@@ -1,5 +1,5 @@
 /// Thirty-two bytes as a fixed-size key, ordered as bytes are.
-package struct Key32: Hashable, Comparable, Sendable {
+package struct Key32: Hashable, Comparable, Sendable, BitwiseCopyable {
     /// Bytes 0 to 7, the first one in the highest bits; the other words follow.
     package var word0: UInt64
     package var word1: UInt64

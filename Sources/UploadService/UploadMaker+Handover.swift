@@ -34,14 +34,16 @@ extension UploadMaker {
     ) async throws {
         var shards = shards
         try await shards.readSections(with: bases.reader.shards, log: log) { _, sections in
-            var buffer = ByteBufferAllocator().buffer(capacity: 32 * sections.count)
-            for section in sections {
-                buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: 32) { space in
-                    section.key.write(to: space)
-                    return 32
+            try await sections.forEachBatch { batch in
+                var buffer = ByteBufferAllocator().buffer(capacity: 32 * batch.count)
+                for section in batch {
+                    buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: 32) { space in
+                        section.key.write(to: space)
+                        return 32
+                    }
                 }
+                try await write(buffer)
             }
-            try await write(buffer)
         }
     }
 
@@ -51,9 +53,12 @@ extension UploadMaker {
     ) async throws {
         var shards = shards
         try await shards.readSections(with: bases.reader.shards, log: log) { cid, sections in
-            let blocks = sections.flatMap { ShardListing.record($0.key, byteCount: $0.range.count) }
             try await write(
-                ByteBuffer(bytes: ShardListing.record(cid.multihashKey32, byteCount: 0) + blocks))
+                ByteBuffer(bytes: ShardListing.record(cid.multihashKey32, byteCount: 0)))
+            try await sections.forEachBatch { batch in
+                let records = batch.flatMap { ShardListing.record($0.key, byteCount: $0.byteCount) }
+                try await write(ByteBuffer(bytes: records))
+            }
         }
     }
 

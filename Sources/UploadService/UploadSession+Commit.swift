@@ -113,6 +113,7 @@ extension UploadSession {
 
     /// - Returns: The new shards.
     private func seal(_ root: CID, of content: any UploadContent) async throws -> [CID] {
+        inherited?.sections.discard()
         try await publishIndexDuringDelivery(of: root)
         let newShards = try await writer.seal()
         if provenByteCount == nil, !content.hasUnreachableBlocks,

@@ -66,10 +66,11 @@ struct LeafJoinFilesTests {
         let sections = try InheritedSections(scratch: MemoryScratch())
         let shards = [0..<300, 0..<0, 200..<500]
         for numbers in shards {
-            try sections.addShard(
+            sections.beginShard()
+            try sections.add(
                 numbers.map {
                     ListedSection(
-                        key: try cid($0).multihashKey32, range: 100 * $0..<100 * $0 + 50,
+                        key: try cid($0).multihashKey32, end: 100 * $0 + 50, byteCount: 50,
                         envelopeByteCount: $0.isMultiple(of: 2) ? 20 : nil, blockByteCount: nil)
                 })
         }

@@ -3,32 +3,14 @@ import NIOCore
 import Pinset
 import ShardPlanner
 import ShardStorage
-
-/// Where a shard file has a block, according to the digest index at its end.
-package struct ListedSection: Equatable, Sendable {
-    package let key: Key32
-    /// Includes the section's length and CID.
-    package let range: Range<Int>
-    /// Set if the section holds an envelope.
-    package let envelopeByteCount: Int?
-    /// Set for an envelope whose header has been read.
-    package let blockByteCount: Int?
-}
-
-/// The sections of one shard, made on demand, because a shard of small files has millions.
-package struct ListedSections: RandomAccessCollection, Sendable {
-    package let startIndex = 0
-    package let endIndex: Int
-    fileprivate let section: @Sendable (Int) -> ListedSection
-
-    package subscript(position: Int) -> ListedSection { section(position) }
-}
+import Spill
 
 extension ShardReader {
     private struct MalformedIndex: Error {}
 
-    private typealias IndexRow = (offset: Int, key: Key32)
-
+    /// Larger shards are listed in scratch files.
+    private static let memoryBlockLimit = 1 << 16
+    private static let pieceByteCount = 4 << 20
     private static let headByteCount =
         ShardFormat.firstSectionOffset + Varint.maximumByteCount + CID.maximumByteCount
         + BlockEnvelope.maximumHeaderByteCount
@@ -45,21 +27,24 @@ extension ShardReader {
         guard let description = placement.shards[shard]?.description else {
             throw BlockReadError.notFound(shard)
         }
+        let scratch: any ScratchSpace =
+            description.blockCount <= Self.memoryBlockLimit
+            ? MemoryScratch() : environment.storage.scratch
         do {
-            return try await indexedSections(of: description, at: placement)
+            return try await indexedSections(of: description, at: placement, scratch: scratch)
         } catch let failure as ReadFailure {
             throw failure.error(for: shard)
         } catch  where error is MalformedIndex || error is MultihashIndexError || error is CARError
         {
-            var sections: [ListedSection] = []
-            try await scan(shard) { sections += $0.map(ListedSection.init) }
-            return ListedSections(endIndex: sections.count) { [sections] in sections[$0] }
+            let sections = try ListedSections(scratch: scratch)
+            try await scan(shard) { try sections.append($0.map(ListedSection.init)) }
+            return sections
         }
     }
 
-    private func indexedSections(of shard: ShardDescription, at placement: Placement) async throws
-        -> ListedSections
-    {
+    func indexedSections(
+        of shard: ShardDescription, at placement: Placement, scratch: any ScratchSpace
+    ) async throws -> ListedSections {
         func read(_ range: Range<Int>) async throws -> ByteBuffer {
             try await fetch([ShardRange(shard: shard.cid, range: range)], at: placement)[0].get()
                 .bytes
@@ -74,17 +59,19 @@ extension ShardReader {
         guard (shard.storedByteCount..<shard.fileByteCount).contains(end) else {
             throw MalformedIndex()
         }
-        // The bytes of the index are freed before the sections are allocated.
-        func readRows() async throws -> [IndexRow] {
-            let index = try await read(end..<shard.fileByteCount)
-            return try await environment.storage.hashers.run {
-                try index.withUnsafeReadableBytes(Self.rows)
-            }
+        // This task waits while the worker has the file.
+        nonisolated(unsafe) let index = try scratch.makeFile()
+        for start in stride(from: end, to: shard.fileByteCount, by: Self.pieceByteCount) {
+            let piece = try await read(
+                start..<min(start + Self.pieceByteCount, shard.fileByteCount))
+            _ = try piece.withUnsafeReadableBytes(index.append)
         }
-        let rows = try await readRows()
         return try await environment.storage.hashers.run {
             let first = try head.withUnsafeReadableBytes(Self.firstEnvelope)
-            return try Self.sections(rows, before: end, of: shard, first: first)
+            let rows = try Self.rows(of: index, before: end, scratch: scratch)
+            let sections = try ListedSections(scratch: scratch)
+            try Self.list(rows, of: shard, first: first, in: sections)
+            return sections
         }
     }
 
@@ -104,21 +91,19 @@ extension ShardReader {
         throw MalformedIndex()
     }
 
-    /// The rows of a digest index, ascending by file offset.
-    private static func rows(_ bytes: UnsafeRawBufferPointer) throws -> [IndexRow] {
-        func read(_ offset: UInt64, _ target: UnsafeMutableRawBufferPointer) {
-            target.copyBytes(from: bytes[Int(offset)...].prefix(target.count))
-        }
-        var rows: [IndexRow] = []
-        rows.reserveCapacity(bytes.count / MemoryLayout<IndexRow>.stride)
-        let index = try MultihashIndex(byteCount: UInt64(bytes.count), read: read)
-        try index.forEachRow(read: read) { function, digest, offset in
-            guard offset < 1 << 48 else { throw MalformedIndex() }
+    /// The rows of a digest index in ascending order, each as a file offset and a key.
+    private static func rows(of file: any ScratchFile, before end: Int, scratch: any ScratchSpace)
+        throws -> SortedRecords
+    {
+        let sorter = ExternalSorter(scratch: scratch, memoryByteLimit: 8 << 20)
+        let index = try MultihashIndex(byteCount: file.byteCount, read: file.read)
+        try index.forEachRow(read: file.read) { function, digest, offset in
+            guard offset < end - CARv2.Header.byteCount else { throw MalformedIndex() }
             let cid = CID(version: .v1, codec: .raw, hashFunction: function, digest: digest)
-            rows.append((Int(offset) + CARv2.Header.byteCount, cid.multihashKey32))
+            let row = ((Int(offset) + CARv2.Header.byteCount).bigEndian, cid.multihashKey32)
+            try withUnsafeBytes(of: row, sorter.add)
         }
-        rows.sort { $0.offset < $1.offset }
-        return rows
+        return try sorter.takeSorted()
     }
 
     /// Only the first envelope of a shard can hold a node, so its header is always read.
@@ -134,37 +119,50 @@ extension ShardReader {
         return envelope
     }
 
-    private static func sections(
-        _ rows: [IndexRow], before end: Int, of shard: ShardDescription, first: BlockEnvelope?
-    ) throws -> ListedSections {
-        // The first row of each section. An envelope has two rows.
-        let starts = rows.indices.filter { $0 == 0 || rows[$0].offset != rows[$0 - 1].offset }
-        let leafCount = (shard.blockCount + ListNode.maximumLinks - 1) / ListNode.maximumLinks
-        guard starts.count == shard.blockCount + leafCount + shard.depth - 1,
-            rows[0].offset == ShardFormat.firstSectionOffset, rows[rows.count - 1].offset < end,
-            (starts.dropFirst().first == 2) == (first != nil)
-        else { throw MalformedIndex() }
-        var entries: [(row: Int, byteCount: Int32, envelopeByteCount: Int32)] = []
-        entries.reserveCapacity(rows.count)
-        for number in 0..<shard.blockCount {
-            // A full list node follows the first block of the next one.
-            let position = number + max(0, number - 1) / ListNode.maximumLinks
-            let own = starts[position]..<starts[position + 1]
-            let range = rows[own.lowerBound].offset..<rows[own.upperBound].offset
-            guard own.count <= 2, range.count <= 2 * BlockEnvelope.maximumByteCount else {
-                throw MalformedIndex()
+    private static func list(
+        _ rows: SortedRecords, of shard: ShardDescription, first: BlockEnvelope?,
+        in sections: ListedSections
+    ) throws {
+        var start = ShardFormat.firstSectionOffset
+        // Of the section at `start`. An envelope has two rows.
+        var keys: [Key32] = []
+        var (sectionCount, blockCount) = (0, 0)
+        while let row = try rows.next() {
+            let offset = Int(bigEndian: row.loadUnaligned(as: Int.self))
+            if offset != start {
+                guard !keys.isEmpty, sectionCount > 0 || (keys.count == 2) == (first != nil) else {
+                    throw MalformedIndex()
+                }
+                // A full list node follows the first block of the next one.
+                let position = blockCount + max(0, blockCount - 1) / ListNode.maximumLinks
+                if blockCount < shard.blockCount, sectionCount == position {
+                    let known = blockCount == 0 ? first?.blockByteCount : nil
+                    try sections.append(listing(keys, at: start..<offset, blockByteCount: known))
+                    blockCount += 1
+                }
+                sectionCount += 1
+                start = offset
+                keys.removeAll(keepingCapacity: true)
             }
-            let envelope = own.count == 2 ? try envelopeByteCount(inSectionOf: range.count) : 0
-            for row in own { entries.append((row, Int32(range.count), Int32(envelope))) }
+            keys.append(row.loadUnaligned(fromByteOffset: 8, as: Key32.self))
+            guard keys.count <= 2 else { throw MalformedIndex() }
         }
-        return ListedSections(endIndex: entries.count) { [entries] position in
-            let entry = entries[position]
-            let (offset, key) = rows[entry.row]
-            return ListedSection(
-                key: key, range: offset..<offset + Int(entry.byteCount),
-                envelopeByteCount: entry.envelopeByteCount == 0
-                    ? nil : Int(entry.envelopeByteCount),
-                blockByteCount: offset == rows[0].offset ? first?.blockByteCount : nil)
+        // The last section is the root of the list, which the loop has not counted.
+        let leafCount = (shard.blockCount + ListNode.maximumLinks - 1) / ListNode.maximumLinks
+        guard sectionCount + 1 == shard.blockCount + leafCount + shard.depth - 1,
+            blockCount == shard.blockCount
+        else { throw MalformedIndex() }
+    }
+
+    private static func listing(_ keys: [Key32], at range: Range<Int>, blockByteCount: Int?) throws
+        -> [ListedSection]
+    {
+        guard range.count <= 2 * BlockEnvelope.maximumByteCount else { throw MalformedIndex() }
+        let envelope = keys.count == 2 ? try envelopeByteCount(inSectionOf: range.count) : nil
+        return keys.map {
+            ListedSection(
+                key: $0, end: range.upperBound, byteCount: range.count, envelopeByteCount: envelope,
+                blockByteCount: blockByteCount)
         }
     }
 
@@ -183,7 +181,7 @@ extension ListedSection {
         let byteCount = CARWriter.sectionByteCount(
             block.section, blockByteCount: location.range.count)
         self.init(
-            key: location.cid.multihashKey32, range: end - byteCount..<end,
+            key: location.cid.multihashKey32, end: end, byteCount: byteCount,
             envelopeByteCount: location.envelopeByteCount,
             blockByteCount: location.envelopeByteCount == nil ? nil : location.byteCount)
     }

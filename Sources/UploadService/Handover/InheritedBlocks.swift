@@ -54,7 +54,7 @@ final class InheritedBlocks {
     /// Covers the sequence of taken blocks. A replay that took others would misread its shards.
     private(set) var checksum: UInt64 = 0
 
-    /// Reads the digest indexes. Memory grows only with the blocks of the largest shard.
+    /// Reads the digest indexes.
     init(_ source: InheritedShards, peer: CommitEnvironment, reader: ShardReader) async throws {
         var source = source
         let memoryEntryLimit = 1 << 16
@@ -63,7 +63,8 @@ final class InheritedBlocks {
         let sections = try InheritedSections(
             scratch: isSmall ? MemoryScratch() : peer.storage.scratch)
         try await source.readSections(with: reader, log: peer.log) { _, listed in
-            try sections.addShard(listed)
+            sections.beginShard()
+            try await listed.forEachBatch(sections.add)
         }
         try await peer.storage.workers.run { try sections.sort() }
         (selection, shards) = (source.selection, source.shards.map(\.description))

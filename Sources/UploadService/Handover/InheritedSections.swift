@@ -48,16 +48,17 @@ final class InheritedSections: @unchecked Sendable {
     init(scratch: any ScratchSpace) throws {
         sorter = ExternalSorter(scratch: scratch, memoryByteLimit: 8 << 20)
         file = try scratch.makeFile()
-        run = SortedRunBuilder(layout: Self.layout, expectedEntryCount: 0, byteOffset: 0).makeRun()
+        run = Self.emptyRun
     }
 
-    func addShard(_ sections: some Sequence<ListedSection>) throws {
-        shardStarts.append(count)
+    func beginShard() { shardStarts.append(count) }
+
+    func add(_ sections: [ListedSection]) throws {
         for section in sections {
             let byteCount =
-                section.envelopeByteCount == nil ? section.range.count : section.blockByteCount
+                section.envelopeByteCount == nil ? section.byteCount : section.blockByteCount
             guard let first = Self.pack(count, byteCount ?? 0),
-                let second = Self.pack(section.range.upperBound, section.envelopeByteCount ?? 0)
+                let second = Self.pack(section.end, section.envelopeByteCount ?? 0)
             else { continue }
             let key = section.key
             let entry = (
@@ -92,6 +93,16 @@ final class InheritedSections: @unchecked Sendable {
 
     func makeCursor() throws -> Cursor {
         Cursor(sections: self, entries: try SortedRunCursor(run, in: file))
+    }
+
+    /// Frees the scratch space. Lookups find nothing afterwards.
+    func discard() {
+        run = Self.emptyRun
+        file.discard(before: file.byteCount)
+    }
+
+    private static var emptyRun: SortedRun {
+        SortedRunBuilder(layout: layout, expectedEntryCount: 0, byteOffset: 0).makeRun()
     }
 
     /// - Returns: `nil` if the length is beyond that of any block, so that the section is unusable.

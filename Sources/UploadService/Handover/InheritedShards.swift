@@ -2,6 +2,7 @@ import DatasetIndex
 import Logging
 import Multiformats
 import Pinset
+import PosixIO
 import ShardPlanner
 import ShardReading
 
@@ -106,6 +107,9 @@ package struct InheritedShards: Sendable {
                 case .success(let sections):
                     try await visit(shard.description.cid, sections)
                     shards.append(shard)
+                case .failure(let error as IOError):
+                    // The scratch space has failed, which says nothing about the shard.
+                    throw error
                 case .failure(let error):
                     log.warning(
                         "cannot read a shard of the upload that is continued",

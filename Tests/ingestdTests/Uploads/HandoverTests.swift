@@ -113,15 +113,48 @@ import Testing
             let reader = api.daemon.api.maker.bases.reader.shards
             let shards = try await api.daemon.peer.driver.read { $0.writtenShards(of: id) }
             for shard in shards.compactMap(\.self) {
-                let sections = try await reader.sections(of: shard)
+                var sections: [ListedSection] = []
+                try await reader.sections(of: shard).forEachBatch { sections += $0 }
                 try await reader.scan(shard) { blocks in
                     for block in blocks.map(\.location) {
                         let listed = sections.first { $0.key == block.cid.multihashKey32 }
                         #expect(listed?.envelopeByteCount == block.envelopeByteCount)
-                        #expect(listed?.range.upperBound == block.range.upperBound)
+                        #expect(listed?.end == block.range.upperBound)
                     }
                 }
             }
+        }
+    }
+
+    /// A list node holds 5,984 blocks, and its own section lies between those of the next ones.
+    @Test(arguments: [5984, 5985, 2 * 5984 + 2])
+    func aDigestIndexListsTheBlocksAroundListNodes(count: Int) async throws {
+        let blocks = try (0..<count).map { number -> Block in
+            let bytes = Array("\(number)".utf8)
+            return (try BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, bytes), bytes)
+        }
+        try await InProcessAPI.run { api in
+            let team = try await Team(api)
+            let path = try await team.open(Self.query)
+            // It does not fit into the first shard, and so ends it.
+            let filler = Team.content((1100 << 10) - 1)
+            let last = (try BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, filler), filler)
+            let archive = CARWriter.archive(roots: [blocks[0].cid], blocks: blocks + [last])
+            try #require(try await team.append(archive, to: path).status == 204)
+            while try await team.send(.get, path).json(UploadStatus.self).shardsSealed < 1 {
+                try await Task.sleep(for: .milliseconds(10))
+            }
+            let id = try #require(UploadID(path.suffix(32)))
+            let written = try await api.daemon.peer.driver.read { $0.writtenShards(of: id) }
+            let cid = try #require(written[0])
+            let reader = api.daemon.api.maker.bases.reader.shards
+            let placement = try await reader.placement(of: [cid])
+            let shard = try #require(placement.shards[cid]?.description)
+            var keys: [Key32] = []
+            try await reader.indexedSections(
+                of: shard, at: placement, scratch: api.daemon.peer.storage.scratch
+            ).forEachBatch { keys += $0.map(\.key) }
+            #expect(keys == blocks.map(\.cid.multihashKey32))
         }
     }
 
