@@ -5,13 +5,29 @@ import Spill
 ///
 /// `@unchecked Sendable`: one task owns the builder, and waits whenever it passes it to a worker.
 package final class IndexBuilder: @unchecked Sendable {
+    /// The skeleton's copy of a block.
+    package enum Node {
+        case bytes(UnsafeRawBufferPointer)
+        /// A position in the `ExternalNodes` that `finish` gets.
+        case external(offset: Int)
+    }
+
     private let scratch: any ScratchSpace
     private let entries: ExternalSorter
     private var skeleton: (any ScratchFile)?
+    private let entry = UnsafeMutableRawBufferPointer.allocate(
+        byteCount: IndexEntry.byteCount, alignment: 8)
+    private let packed = UnsafeMutableRawBufferPointer.allocate(
+        byteCount: PackedEntry.maximumByteCount, alignment: 8)
 
     package init(scratch: any ScratchSpace, memoryByteLimit: Int = 8 << 20) {
         self.scratch = scratch
         entries = ExternalSorter(scratch: scratch, memoryByteLimit: memoryByteLimit)
+    }
+
+    deinit {
+        entry.deallocate()
+        packed.deallocate()
     }
 
     /// Records a block. Blocks may come in any order, and once for each place that stores them.
@@ -19,30 +35,34 @@ package final class IndexBuilder: @unchecked Sendable {
     /// - Parameter node: The block's bytes if `Skeleton.includes` it, otherwise `nil`.
     package func add(_ cid: CID, at extent: BlockExtent, node: UnsafeRawBufferPointer? = nil) throws
     {
-        try add(key: cid.multihashKey32, codec: cid.codec, at: extent, node: node)
+        try add(key: cid.multihashKey32, codec: cid.codec, at: extent, node: node.map(Node.bytes))
     }
 
     /// Records a block that is known from another index.
-    package func add(
-        key: Key32, codec: Codec, at extent: BlockExtent, node: UnsafeRawBufferPointer? = nil
-    ) throws {
-        precondition(node == nil || node?.count == extent.byteCount, "a node is a whole block")
-        let entry = IndexEntry(
-            key: key, codec: codec, extent: extent, nodeOffset: try node.map(appendToSkeleton))
-        try withUnsafeTemporaryAllocation(byteCount: IndexEntry.byteCount, alignment: 8) { record in
-            entry.write(to: record)
-            try entries.add(UnsafeRawBufferPointer(rebasing: record[..<IndexEntry.byteCount]))
+    package func add(key: Key32, codec: Codec, at extent: BlockExtent, node: Node? = nil) throws {
+        var (nodeOffset, isExternal): (Int?, Bool) = (nil, false)
+        switch node {
+        case .bytes(let bytes):
+            precondition(bytes.count == extent.byteCount, "a node is a whole block")
+            nodeOffset = try appendToSkeleton(bytes)
+        case .external(let offset): (nodeOffset, isExternal) = (offset, true)
+        case nil: break
         }
+        IndexEntry(key: key, codec: codec, extent: extent, nodeOffset: nodeOffset).write(to: entry)
+        let count = PackedEntry.pack(.init(entry), isExternal: isExternal, into: packed)
+        try entries.add(UnsafeRawBufferPointer(rebasing: packed[..<count]))
     }
 
     /// Writes the index to a scratch file and leaves the builder empty.
     ///
     /// - Parameter shards: The table that `BlockExtent.shard` refers to.
-    package func finish(root: CID, shards: [CID]) throws -> IndexReader {
+    package func finish(root: CID, shards: [CID], external: ExternalNodes? = nil) throws
+        -> IndexReader
+    {
         defer { skeleton = nil }
         let header = IndexHeader(
             root: root.multihashKey32, shardCount: shards.count, entryCount: entries.count,
-            skeletonByteCount: Int(skeleton?.byteCount ?? 0))
+            skeletonByteCount: copiedByteCount + (external?.byteCount ?? 0))
         let file = try IndexSpool(scratch: scratch)
         try header.encoded.withUnsafeBytes { try file.append($0) }
         for shard in shards {
@@ -52,8 +72,10 @@ package final class IndexBuilder: @unchecked Sendable {
         let fanOut = try writeEntries(header, to: file)
         try file.move(contentsOf: fanOut)
         if let skeleton { try file.move(contentsOf: skeleton) }
-        return try file.finish(root: root)
+        return try file.finish(root: root, followedBy: external)
     }
+
+    private var copiedByteCount: Int { Int(skeleton?.byteCount ?? 0) }
 
     private func appendToSkeleton(_ node: UnsafeRawBufferPointer) throws -> Int {
         let file = try skeleton ?? scratch.makeFile()
@@ -73,9 +95,11 @@ package final class IndexBuilder: @unchecked Sendable {
                 nextBucket += 1
             }
         }
+        let externalOffset = copiedByteCount
         try entries.forEachSorted { record in
             try startBuckets(through: header.bucket(ofKeyPrefix: record.word(at: 0)))
-            try file.append(record)
+            PackedEntry.unpack(record, externalOffset: externalOffset, into: entry)
+            try file.append(UnsafeRawBufferPointer(entry))
             position += 1
         }
         try startBuckets(through: header.bucketCount)

@@ -6,6 +6,8 @@ import Spill
 /// `@unchecked Sendable`: one task appends. After `finish` the file is only read.
 package final class IndexSpool: PositionedReader, @unchecked Sendable {
     private let file: any ScratchFile
+    /// Has the bytes behind the end of `file`.
+    private var tail: (any PositionedReader)?
 
     package init(scratch: any ScratchSpace) throws {
         file = try scratch.makeFile()
@@ -28,12 +30,20 @@ package final class IndexSpool: PositionedReader, @unchecked Sendable {
         }
     }
 
-    package func finish(root: CID) throws -> IndexReader {
+    package func finish(root: CID, followedBy nodes: ExternalNodes? = nil) throws -> IndexReader {
         try file.endAppending()
-        return try IndexReader(self, byteCount: Int(file.byteCount), root: root)
+        tail = nodes?.source
+        let byteCount = Int(file.byteCount) + (nodes?.byteCount ?? 0)
+        return try IndexReader(self, byteCount: byteCount, root: root)
     }
 
     package func read(at offset: UInt64, into bytes: UnsafeMutableRawBufferPointer) throws {
-        try file.read(at: offset, into: bytes)
+        let end = file.byteCount
+        guard let tail, offset + UInt64(bytes.count) > end else {
+            return try file.read(at: offset, into: bytes)
+        }
+        let split = Int(end - min(offset, end))
+        if split > 0 { try file.read(at: offset, into: .init(rebasing: bytes[..<split])) }
+        try tail.read(at: max(offset, end) - end, into: .init(rebasing: bytes[split...]))
     }
 }

@@ -25,6 +25,8 @@ final class ArchiveImport {
     private var mark: (batchCount: Int, tail: [UInt8], reached: ImportCheckpoint.Handler)?
     /// Encoded `ArchiveRecord`s since the last checkpoint; `nil` when nobody wants them.
     private var records: [UInt8]?
+    /// Set if the index reads the recorded nodes from the journal.
+    private var journaledNodes: ExternalNodes?
     private(set) var byteCount: UInt64 = 0
     private(set) var summary = ArchiveSummary()
     /// The roots in all headers, as CIDv1.
@@ -78,12 +80,13 @@ final class ArchiveImport {
         let added = try completeness!.add(section.cid, block)
         guard case .new(let facts) = added else { return }
         try links?.add(facts.links, of: section.cid, bytes: block)
-        try await sink.put(section.cid, BlockBytes(payload: block))
         if sink.isIndexed, Skeleton.includes(section.cid, head: block, byteCount: block.count) {
             record(.node(section.cid, Array(block)))
+            journaledNodes?.announce(section.cid, byteCount: block.count)
         } else {
             record(.block(section.cid, byteCount: block.count, facts))
         }
+        try await sink.put(section.cid, BlockBytes(payload: block))
     }
 
     func finish() async throws -> ImportedEntry {
@@ -236,6 +239,7 @@ final class ArchiveImport {
                 guard case .new(let facts) = try completeness?.add(cid, block) else { return }
                 try links?.add(facts.links, of: cid, bytes: block)
             }
+            journaledNodes?.announce(cid, byteCount: bytes.count)
             try await sink.putAgain(cid, bytes: bytes)
         }
     }
@@ -258,6 +262,10 @@ final class ArchiveImport {
                 roots: [Self.placeholder], scratch: scratch, seed: UInt64.random(in: 0...UInt64.max)
             )
             completeness?.defersLinks = links != nil
+            // Further roots would read the index in any order.
+            if links != nil, records != nil, roots.count == 1 {
+                journaledNodes = sink.indexNodesFromJournal()
+            }
         }
         for root in roots where declaredRoots.insert(root.asV1).inserted && root != Self.placeholder
         {

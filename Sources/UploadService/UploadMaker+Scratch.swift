@@ -3,7 +3,8 @@ import ShardPlanner
 
 extension UploadMaker {
     /// The most scratch space that the last upload of a group takes for each block (RFC 0043).
-    private static let scratchByteCountPerBlock = 280
+    /// A first version takes half of it.
+    private static let scratchByteCountPerBlock = 320
 
     /// Set if this server's data directory could not hold the commit of so many blocks.
     ///
@@ -17,8 +18,8 @@ extension UploadMaker {
             try FileSystem.loadSpace(journal).freeByteCount
         }
         guard needed > free else { return nil }
-        return "the end of this upload needs about \(ByteCountText.text(needed)) in the server's "
-            + "data directory, which has \(ByteCountText.text(free)) free; free some space before "
-            + "then, or use larger blocks (--chunker size-1048576)"
+        return "the end of this upload can need up to \(ByteCountText.text(needed)) in the "
+            + "server's data directory, which has \(ByteCountText.text(free)) free; free some "
+            + "space before then, or use larger blocks (--chunker size-1048576)"
     }
 }

@@ -116,6 +116,16 @@ final class UploadSession: BlockSink {
     /// Call it before the first block if no block will be put twice.
     func expectDistinctBlocks() { layer.expectsDistinctBlocks = true }
 
+    /// Lets the index read its nodes from the journal. Call it before the first block.
+    ///
+    /// - Returns: Takes each node that is journaled.
+    func indexNodesFromJournal() -> ExternalNodes {
+        let path = peer.storage.journals.path(of: id)
+        let nodes = ExternalNodes(source: JournaledNodes(journalPath: path))
+        layer.externalNodes = nodes
+        return nodes
+    }
+
     func put(_ cid: CID, _ block: BlockBytes) async throws {
         guard base != nil || inherited != nil else { return try await layer.put(cid, block) }
         guard try layer.isNew(cid) else { return }

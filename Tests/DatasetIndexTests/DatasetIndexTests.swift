@@ -55,6 +55,34 @@ struct DatasetIndexTests {
         #expect(keys == keys.sorted())
     }
 
+    @Test func externalNodesFollowTheCopiedOnes() throws {
+        let numbers = 0..<5000
+        let announced = numbers.filter { !$0.isMultiple(of: 3) }
+        let source = try IndexSpool(scratch: MemoryScratch())
+        let external = ExternalNodes(source: source)
+        for number in announced {
+            try Array("\(number)".utf8).withUnsafeBytes(source.append)
+            external.announce(try cid("\(number)"), byteCount: extent(number).byteCount)
+        }
+        let builder = IndexBuilder(scratch: MemoryScratch(), memoryByteLimit: 16 << 10)
+        for number in numbers.reversed() {
+            let key = try cid("\(number)").multihashKey32
+            try Array("\(number)".utf8).withUnsafeBytes {
+                let node = external.take(key, bytes: $0)
+                try builder.add(key: key, codec: .raw, at: extent(number), node: node)
+            }
+        }
+        let shards = try [cid("a", .dagCBOR), cid("b", .dagCBOR)]
+        let built = try builder.finish(root: cid("root"), shards: shards, external: external)
+        let reader = try open(content(of: built))
+        for number in numbers {
+            let entry = try #require(try reader.entry(for: cid("\(number)")))
+            #expect(try reader.node(of: entry) == Array("\(number)".utf8))
+        }
+        let nodeByteCount = numbers.reduce(0) { $0 + extent($1).byteCount }
+        #expect(reader.byteCount - reader.skeletonOffset == nodeByteCount)
+    }
+
     @Test func duplicatesInOneLargeBucketAreAllFound() throws {
         let builder = IndexBuilder(scratch: MemoryScratch())
         for number in 0..<600 {

@@ -13,6 +13,8 @@ package final class IndexRecorder: @unchecked Sendable {
         case existing(CID)
     }
 
+    /// Must be set if any node is external.
+    package var externalNodes: ExternalNodes?
     private let builder: IndexBuilder
     private let workers: WorkerPool
     /// The index's shard table, in order of first use.
@@ -28,10 +30,10 @@ package final class IndexRecorder: @unchecked Sendable {
 
     /// Errors are deferred to `finish`, because an upload continues without its index.
     ///
-    /// - Parameter node: The block's bytes if they belong in the skeleton.
+    /// - Parameter node: Set if the block belongs in the skeleton.
     package func add(
         key: Key32, codec: Codec, in shard: Shard, at extent: BlockExtent,
-        node: UnsafeRawBufferPointer?
+        node: IndexBuilder.Node?
     ) {
         guard failure == nil else { return }
         var extent = extent
@@ -53,8 +55,8 @@ package final class IndexRecorder: @unchecked Sendable {
             case .existing(let cid): cid
             }
         }
-        let index = try await workers.run { [builder] in
-            try builder.finish(root: root, shards: shards)
+        let index = try await workers.run { [self] in
+            try builder.finish(root: root, shards: shards, external: externalNodes)
         }
         finished = index
         return index

@@ -126,7 +126,7 @@ extension IndexRecorder {
         try (index.node(of: entry) ?? []).withUnsafeBytes { node in
             add(
                 key: entry.key, codec: entry.codec, in: .existing(shard), at: extent,
-                node: entry.hasNode ? node : nil)
+                node: entry.hasNode ? .bytes(node) : nil)
         }
     }
 }

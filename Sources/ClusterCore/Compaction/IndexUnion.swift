@@ -26,7 +26,7 @@ final class IndexUnion: @unchecked Sendable {
         let isNode = bytes.map { Skeleton.includes(cid, head: $0, byteCount: $0.count) } ?? false
         recorder.add(
             key: cid.multihashKey32, codec: cid.codec, in: .new(extent.shard), at: extent,
-            node: isNode ? bytes : nil)
+            node: isNode ? bytes.map { .bytes($0) } : nil)
     }
 
     /// The newest copy of a block counts, because it may have been sent to replace a corrupt one. An

@@ -49,6 +49,13 @@ package final class LayerBuilder: BlockSink {
     /// Set by an owner that drops duplicates itself. The layer then keeps no table of its blocks, and
     /// cannot answer `contains`.
     package var expectsDistinctBlocks = false
+    /// Set before the first block, by an owner that keeps the nodes itself.
+    package var externalNodes: ExternalNodes? {
+        didSet {
+            index?.externalNodes = externalNodes
+            newBlockIndex?.externalNodes = externalNodes
+        }
+    }
 
     /// - Parameter buffers: Keeps the blocks in memory, and opens the upload only when they exceed
     ///   `Payload.memoryByteLimit` or the owner calls `open`.
@@ -190,13 +197,14 @@ package final class LayerBuilder: BlockSink {
     ) {
         let isNode = bytes.map { Skeleton.includes(cid, head: $0, byteCount: $0.count) } ?? false
         let (key, node) = (cid.multihashKey32, isNode ? bytes : nil)
-        index?.add(key: key, codec: cid.codec, in: shard, at: extent, node: node)
+        let copy = node.map { externalNodes?.take(key, bytes: $0) ?? .bytes($0) }
+        index?.add(key: key, codec: cid.codec, in: shard, at: extent, node: copy)
         guard isOwn else { return }
         if let node, nodeByteCount < Self.nodeByteLimit {
             nodes[cid] = Array(node)
             nodeByteCount += node.count + Self.bufferOverheadByteCount
         }
-        newBlockIndex?.add(key: key, codec: cid.codec, in: shard, at: extent, node: node)
+        newBlockIndex?.add(key: key, codec: cid.codec, in: shard, at: extent, node: copy)
     }
 
     // MARK: Completion

@@ -136,7 +136,7 @@ struct IndexDerivation: Sendable {
                 try (index.node(of: entry) ?? []).withUnsafeBytes {
                     try builder.add(
                         key: entry.key, codec: entry.codec, at: extent,
-                        node: entry.hasNode ? $0 : nil)
+                        node: entry.hasNode ? .bytes($0) : nil)
                 }
             }
         }

@@ -187,7 +187,7 @@ package final class UploadJournal: @unchecked Sendable {
         return journal
     }
 
-    private static func open(
+    package static func open(
         _ path: String, for access: FileDescriptor.Access
     ) throws -> UploadJournal {
         let file = try FileDescriptor(path, for: access)
@@ -200,7 +200,8 @@ package final class UploadJournal: @unchecked Sendable {
         return UploadJournal(path: path, file: file, opening: Array(frame.dropFirst()), end: end)
     }
 
-    private func nextWhole() throws -> UploadCheckpoint? {
+    /// Like `next`, but it never changes the file.
+    package func nextWhole() throws -> UploadCheckpoint? {
         guard let (frame, next) = try Self.nextFrame(of: file, path, at: end) else { return nil }
         let former = tail.count
         guard let (checkpoint, kept) = Self.decode(frame, after: &tail) else {

@@ -55,7 +55,7 @@ struct UncheckedIndexTests {
             try (right.node(of: entry) ?? []).withUnsafeBytes {
                 try builder.add(
                     key: entry.key, codec: entry.codec, at: entry.extent,
-                    node: entry.hasNode ? $0 : nil)
+                    node: entry.hasNode ? .bytes($0) : nil)
             }
         }
         let wrong = try builder.finish(root: root, shards: right.shards())
