@@ -105,5 +105,7 @@ class SecureServers(Servers):
 
     def distribute_authority(self, server):
         """Gives the clients this server's CA file. Those in this process keep trusting the previous CAs too."""
-        shutil.copy(server.directory / 'api-ca.crt', self.authority)
+        # A client may start at any moment, and must not find the file truncated.
+        shutil.copy(server.directory / 'api-ca.crt', new := self.authority.with_suffix('.new'))
+        new.rename(self.authority)
         self._tls.load_verify_locations(self.authority)
