@@ -16,6 +16,7 @@ extension Command {
         case .forgetPeer(_, _, acceptingWeaker: true), .disk(.remove(_, _, acceptingWeaker: true)):
             9
         case .addToken(let token) where !token.readDatasets.isEmpty: 9
+        case .lease(.noteNodes): 9
         case .lease(.releaseShards): 8
         case .lease(.join(_, let options, _)): max(7, options.request?.requiredVersion ?? 7)
         case .lease(.open(_, let options, _)): max(6, options.request?.requiredVersion ?? 6)

@@ -80,7 +80,9 @@ final class ArchiveImport {
         let added = try completeness!.add(section.cid, block)
         guard case .new(let facts) = added else { return }
         try links?.add(facts.links, of: section.cid, bytes: block)
-        if sink.isIndexed, Skeleton.includes(section.cid, head: block, byteCount: block.count) {
+        let isNode = Skeleton.includes(section.cid, head: block, byteCount: block.count)
+        if isNode { try await sink.noteNodeOfStream() }
+        if sink.isIndexed, isNode {
             record(.node(section.cid, Array(block)))
             journaledNodes?.announce(section.cid, byteCount: block.count)
         } else {

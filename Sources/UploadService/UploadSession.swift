@@ -126,6 +126,17 @@ final class UploadSession: BlockSink {
         return nodes
     }
 
+    /// Call it before putting a node. The upload that continues a stream takes its blocks for leaves.
+    func noteNodeOfStream() async throws {
+        guard writer.plan.leader != nil else { return }
+        let command = Command.lease(.noteNodes(id))
+        let isDue = try await peer.driver.read { [id] in
+            $0.clusterVersion >= command.requiredVersion && $0.upload(id)?.storesOnlyLeaves == true
+        }
+        // An upload that has ended seals nothing more.
+        if isDue { try await peer.driver.performUnlessEnded(command) }
+    }
+
     func put(_ cid: CID, _ block: BlockBytes) async throws {
         guard base != nil || inherited != nil else { return try await layer.put(cid, block) }
         guard try layer.isNew(cid) else { return }

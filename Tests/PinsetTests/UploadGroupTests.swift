@@ -63,6 +63,19 @@ struct UploadGroupTests {
         #expect(storedShards == Set(["s1", "nodes"].map(Names.cid)))
     }
 
+    @Test mutating func onlyAStreamWithoutNodesHasLeafShards() throws {
+        let note = Command.lease(.noteNodes(streams[0]))
+        #expect(try Command(decoding: note.encoded) == note && note.requiredVersion == 9)
+        try cluster.run(.activateVersion(9, members: state.members.map(\.peer)))
+        try cluster.fill(leader, ["own"])
+        #expect(state.leafShards(of: leader) == Set(["s0", "s1"].map(Names.cid)))
+        try cluster.run(note)
+        try cluster.run(
+            .lease(.open(last, options(on: "a", sources: [leader]), leaseSeconds: 600)))
+        try cluster.check()
+        #expect([leader, last].allSatisfy { state.leafShards(of: $0) == [Names.cid("s1")] })
+    }
+
     @Test mutating func anAbortedStreamLeavesItsShardsToTheGroup() throws {
         try cluster.run(.abortUpload(streams[0], reason: "idle"))
         try cluster.check()

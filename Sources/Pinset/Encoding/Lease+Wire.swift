@@ -10,6 +10,7 @@ extension UploadLease: WireValue {
         fields.put("reason", optional: fence?.reason)
         fields.put("successor", optional: fence?.successor)
         fields.put("group", optional: group)
+        fields.put("hasNodes", optional: hasNodes ? true : nil)
         return fields.wire
     }
 
@@ -23,6 +24,7 @@ extension UploadLease: WireValue {
                 successor: try fields.takeOptional("successor"))
         }
         group = try fields.takeOptional("group")
+        hasNodes = try fields.takeOptional("hasNodes") ?? false
         try fields.finish()
     }
 }
@@ -41,6 +43,7 @@ extension LeaseCommand: WireValue {
         case .join(let id, let options, let leader):
             .array([6.wire, id.wire, options.wire, leader.wire])
         case .releaseShards(let id, let shards): .array([7.wire, id.wire, shards.wire])
+        case .noteNodes(let id): .array([8.wire, id.wire])
         }
     }
 
@@ -66,6 +69,7 @@ extension LeaseCommand: WireValue {
                 id, reason: try arguments.take(), waitingSince: try arguments.takeNullable())
         case 6: self = .join(id, try arguments.take(), leader: try arguments.take())
         case 7: self = .releaseShards(id, try arguments.take())
+        case 8: self = .noteNodes(id)
         default: throw .unknownTag(what: what, tag: tag)
         }
         try arguments.finish()

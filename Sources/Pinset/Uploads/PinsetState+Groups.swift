@@ -1,3 +1,4 @@
+import Multiformats
 import ShardPlanner
 
 /// Uploads whose blocks arrive in several streams (RFC 0043).
@@ -12,6 +13,18 @@ extension PinsetState {
     /// The uploads whose sealed shards a successor of this one takes over.
     package func writers(of id: UploadID) -> [UploadID] {
         (uploads[id]?.predecessors ?? []) + [id] + streams(of: id).map(\.id)
+    }
+
+    /// The shards of `writers(of:)` whose dag-pb blocks are all leaves.
+    package func leafShards(of id: UploadID) -> Set<CID> {
+        let streams = writers(of: id).filter { uploads[$0]?.storesOnlyLeaves == true }
+        return Set(streams.flatMap(ownShards(of:)).compactMap { $0 })
+    }
+
+    mutating func noteNodes(inStream id: UploadID) throws(Refusal) {
+        guard try openRecord(id).leader != nil else { throw .wrongPurpose(of: id) }
+        uploads[id]?.lease?.hasNodes = true
+        dirty.uploads.append(id)
     }
 
     mutating func join(_ id: UploadID, _ options: UploadOptions, leader leaderID: UploadID)

@@ -22,6 +22,7 @@ extension PinsetState {
             guard upload.successor == nil else { throw .uploadEnded(id, committed: false) }
             if since == nil || since == waitingSince(upload) { discardUpload(id, reason: reason) }
         case .releaseShards(let id, let cids): try release(Set(cids), ofGroup: id)
+        case .noteNodes(let id): try noteNodes(inStream: id)
         }
         return .done
     }

@@ -18,6 +18,8 @@ package struct UploadLease: Equatable, Sendable {
     package var fence: Fence?
     /// The leader of its group of streams, which may be the upload itself. Needs cluster version 7.
     var group: UploadID?
+    /// Set for a stream whose shards may hold more than leaves. Needs cluster version 9.
+    var hasNodes = false
 }
 
 /// Commands on resumable uploads. They need cluster version 6.
@@ -37,6 +39,8 @@ package enum LeaseCommand: Equatable, Sendable {
     /// Fences an upload and its streams, and takes shards from what a successor would inherit. Needs
     /// cluster version 8.
     case releaseShards(UploadID, [CID])
+    /// Precedes the first block of a stream that is not a leaf. Needs cluster version 9.
+    case noteNodes(UploadID)
 }
 
 extension UploadRecord {
@@ -56,6 +60,9 @@ extension UploadRecord {
 
     /// For a stream, the upload that it has joined. The stream shares its lease, and ends with it.
     package var leader: UploadID? { lease?.group.flatMap { $0 == id ? nil : $0 } }
+
+    /// Whether it is a stream whose dag-pb blocks are all leaves.
+    package var storesOnlyLeaves: Bool { leader != nil && lease?.hasNodes == false }
 
     /// The fenced uploads that it continues, oldest first.
     package var predecessors: [UploadID] { lease == nil ? [] : options.sources }

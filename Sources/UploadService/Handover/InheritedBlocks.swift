@@ -41,6 +41,7 @@ final class InheritedBlocks {
 
     let selection: InheritedSelection
     private let shards: [ShardDescription]
+    private let leafShards: Set<CID>
     let sections: InheritedSections
     private let reader: ShardReader
     /// Two bits for each section: whether it is an omitted leaf as a raw block, and as dag-pb.
@@ -68,6 +69,7 @@ final class InheritedBlocks {
         }
         try await peer.storage.workers.run { try sections.sort() }
         (selection, shards) = (source.selection, source.shards.map(\.description))
+        leafShards = source.leafShards
         self.sections = sections
         self.reader = reader
         // A client must not be able to predict the layout of the table.
@@ -122,11 +124,15 @@ final class InheritedBlocks {
         Tally(count: shards[number].blockCount, byteCount: shards[number].payloadByteCount)
     }
 
-    /// The block that a link describes if its target is a leaf.
+    /// The block that a link describes, if it can only be a leaf.
     func stated(by link: ReceivedLinks.Link, among sections: [InheritedSections.Section]) -> Block?
     {
-        guard link.target.codec == .raw || link.target.codec == .dagPB else { return nil }
-        return link.byteCount.flatMap { find(link.target, byteCount: $0, among: sections) }
+        guard let byteCount = link.byteCount,
+            let block = find(link.target, byteCount: byteCount, among: sections)
+        else { return nil }
+        // The size cannot tell a leaf from a node, because nothing has verified it.
+        let codec = link.target.codec
+        return codec == .raw || codec == .dagPB && leafShards.contains(block.shard) ? block : nil
     }
 
     /// - Parameter found: All sections with the block's key.

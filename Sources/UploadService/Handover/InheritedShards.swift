@@ -40,6 +40,8 @@ package struct InheritedShards: Sendable {
 
     private(set) var selection: InheritedSelection
     private(set) var shards: [(position: Int, description: ShardDescription)] = []
+    /// The shards whose dag-pb blocks are all leaves.
+    let leafShards: Set<CID>
     /// The block bytes of the shards that are excluded only because their peers are down.
     package private(set) var offlineByteCount = 0
 
@@ -81,6 +83,7 @@ package struct InheritedShards: Sendable {
 
     private init(_ selection: InheritedSelection, _ written: [CID?], in state: PinsetState) {
         self.selection = selection
+        leafShards = UploadID(selection.upload).map(state.leafShards(of:)) ?? []
         let excluded = Set(selection.excluded)
         for (position, cid) in written.prefix(selection.count).enumerated()
         where !excluded.contains(position) {

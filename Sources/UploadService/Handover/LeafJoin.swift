@@ -2,9 +2,9 @@ import Multiformats
 
 /// Finds the inherited leaves that received blocks link to, by merging two sorted files (RFC 0043).
 ///
-/// A link whose size is the stored length proves a leaf, because the root's CID covers it. The length
-/// of a compressed block has no second source, so its shard's total must match too. Any other block
-/// takes a scan of its shard.
+/// A raw block is a leaf, and so is any in a shard of leaves. Its link gives its length, which must be
+/// the stored one. The length of a compressed block has no second source, so its shard's total must
+/// match too. Any other block takes a scan of its shard.
 struct LeafJoin {
     /// What happens to all links to one block.
     private enum Outcome {

@@ -2,12 +2,17 @@
 
 import collections
 import hashlib
+import itertools
+import pathlib
+import re
 import struct
 
 import archives
 from catalog import mark
+from client import Client
 from daemon import eventually, expect
 from forms import random_bytes
+from trees import synchronize
 from uploads.checks_resume import Resumable
 
 MIB = 1 << 20
@@ -78,12 +83,11 @@ def the_index_has_the_nodes_of_a_last_upload_that_was_restarted(bench):
         # A restart lets the seals in progress end.
         daemon.restart()
         first.head()
-        last = Resumable(
-            daemon, [('Upload-Continues', first.path.rpartition('/')[2])], format='car', shard_size=2 * MIB)
+        last = Resumable(daemon, [('Upload-Continues', upload_id(first))], format='car', shard_size=2 * MIB)
         cut = 14 * MIB
         answer = last.patch(0, body[:cut])
         expect(answer.status == 204, 'the nodes are refused: %s', answer)
-        lengths = list(frame_lengths(daemon.directory / 'uploads' / f'{last.path.rpartition("/")[2]}.journal'))
+        lengths = list(frame_lengths(daemon.directory / 'uploads' / f'{upload_id(last)}.journal'))
         expect(max(lengths) < 9 * MIB, 'the daemon held the records of these frames in memory: %s', lengths)
         daemon.kill()
         daemon.start()
@@ -95,4 +99,70 @@ def the_index_has_the_nodes_of_a_last_upload_that_was_restarted(bench):
         daemon.expect_reads(root, top.content)
 
 
-CHECKS = [the_index_has_the_nodes_of_a_last_upload_that_was_restarted]
+def upload_id(upload):
+    return upload.path.rpartition('/')[2]
+
+
+def sealed_upload(daemon, blocks, in_stream, **parameters):
+    """An open upload whose sealed shards have these blocks."""
+    first = Resumable(daemon, format='car', shard_size=2 * MIB, **parameters)
+    filler = [leaf(random_bytes(f'filler {number}', MIB)).block for number in range(8)]
+    body = archives.archive_of_blocks(*blocks, *filler)[1]
+    writer = first
+    if in_stream:
+        writer = Resumable(daemon, [('Upload-Joins', upload_id(first))], format='car', shard_size=2 * MIB, **parameters)
+    answer = writer.patch(0, body, is_last=in_stream)
+    expect(answer.status < 300, 'the blocks are refused: %s', answer)
+    digest = hashlib.sha256(blocks[-1][1]).digest()
+    eventually(lambda: digest in daemon.api.get(f'{first.path}/blocks').body, 'the blocks are not sealed')
+    return first
+
+
+@mark('ci')
+def a_link_with_a_wrong_size_does_not_hide_the_children_of_an_omitted_node(bench):
+    """Some DAG builders give a link the size of its target alone, as if that were a leaf."""
+    with bench.daemon() as daemon:
+        for case in itertools.product([False, True], repeat=3):
+            in_stream, is_compressed, has_child = case
+            parameters = {'compress': 'true'} if is_compressed else {}
+            child = leaf(random_bytes(f'child {case}', 50_000))
+            inner = file_node(b'', [child])
+            top = file_node(b'', [inner._replace(total_bytes=len(inner.block[1]))])
+            first = sealed_upload(daemon, [child.block] * has_child + [inner.block], in_stream, **parameters)
+            last = Resumable(daemon, [('Upload-Continues', upload_id(first))], format='car', **parameters)
+            root, body = archives.archive_of_blocks(top.block)
+            answer = last.patch(0, body, is_last=True)
+            if has_child:
+                expect(answer.headers.get('upload-root') == root, 'the commit of %s failed: %s', case, answer)
+                daemon.expect_reads(root, top.content)
+            else:
+                missing = archives.text_of_cid(child.block[0]).encode()
+                expect(answer.status >= 400 and missing in answer.body, 'the commit of %s: %s', case, answer)
+
+
+@mark('ci')
+def the_commit_does_not_read_the_dag_pb_leaves_of_streams(bench):
+    """A scan reads all of a shard whose blocks are small."""
+    size = 36 * MIB
+    tree = synchronize(bench.directory / 'tree', {'a/small': b'small', 'large': random_bytes('streams', size)})
+    (tree / 'empty').mkdir()
+    (tree / 'link').symlink_to('large')
+    with bench.daemon() as daemon:
+
+        def read_bytes():
+            return int(re.search(r'rchar: (\d+)', pathlib.Path(f'/proc/{daemon.process.pid}/io').read_text())[1])
+
+        read = {}
+        for profile in 'unixfs-v1-2025', 'unixfs-v0-2015':
+            before = read_bytes()
+            Client(bench, daemon.api).add('--profile', profile, '--chunker', 'size-4096', '--name', profile, tree)
+            read[profile] = read_bytes() - before
+        bench.note = f'bytes read: {read}'
+        expect(read['unixfs-v0-2015'] < read['unixfs-v1-2025'] + size / 4, '%s', bench.note)
+
+
+CHECKS = [
+    the_commit_does_not_read_the_dag_pb_leaves_of_streams,
+    the_index_has_the_nodes_of_a_last_upload_that_was_restarted,
+    a_link_with_a_wrong_size_does_not_hide_the_children_of_an_omitted_node,
+]
