@@ -311,9 +311,9 @@ class Cluster:
     # Peers are removed with the last copies of shards.
     gives_up_copies = False
 
-    def __init__(self, bench, peers=3, capacities=(), zones=(), arguments=(), environment=None):
+    def __init__(self, bench, peers=3, capacities=(), zones=(), arguments=(), environment=None, name='cluster'):
         """`capacities` and `zones`: one for each peer, or none at all."""
-        self.bench, self.directory = bench, bench.directory / 'cluster'
+        self.bench, self.directory = bench, bench.directory / name
         self.directory.mkdir()
         self.secret_file = make_secret(self.directory / 'secret')
         self.etcd = self.make_etcd()

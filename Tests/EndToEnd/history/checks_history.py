@@ -6,12 +6,13 @@ import os
 
 from calls import call
 from catalog import mark
-from daemon import eventually, expect
+from daemon import CheckSkipped, eventually, expect
 from datasets.checks_edits import put
 from forms import Entry, add
 from history import judge, sites
 from history.clients import VERSIONS, Workload
 from history.nemesis import Nemesis
+from releases.checks_release import released_version
 from standing import CORRUPTION, DISK_FAULTS, FAILED_REQUESTS, expects_errors
 from wire import Exchange
 
@@ -20,11 +21,12 @@ WRITER_COUNT = 12
 
 def expect_one_writer_creates_a_file(site, name, draft=''):
     """All writers pass the check before the body, so the one at the commit decides."""
-    first, headers = site.nodes[0].daemon.api, [('If-None-Match', '*'), ('Transfer-Encoding', 'chunked')]
+    nodes = site.api_nodes
+    first, headers = nodes[0].daemon.api, [('If-None-Match', '*'), ('Transfer-Encoding', 'chunked')]
     with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(WRITER_COUNT) as pool:
         writers = [
             stack.enter_context(Exchange(
-                site.nodes[number % len(site.nodes)].daemon.api, 'PUT', f'/add/race/{name}{draft}', headers))
+                nodes[number % len(nodes)].daemon.api, 'PUT', f'/add/race/{name}{draft}', headers))
             for number in range(WRITER_COUNT)]
         eventually(lambda: len(first.get_lines('/uploads')) == WRITER_COUNT, 'the writers do not begin')
 
@@ -40,7 +42,7 @@ def expect_one_writer_creates_a_file(site, name, draft=''):
 
 
 def run_history(bench, site):
-    first = site.nodes[0]
+    first = site.api_nodes[0]
     expect(first.direct_s3.request('PUT', '/objects').status == 200, 'cannot create the bucket')
     put(first.daemon.api, {'seed': b'seed'}, name='job', target='/')
     expect(add(first.daemon.api, [Entry('seed', b'seed')], name=VERSIONS).root, 'cannot add the first version')
@@ -77,4 +79,17 @@ def the_history_of_a_cluster_is_linearizable(bench):
         expect(run_history(bench, site).forwarded_count, 'no write was forwarded')
 
 
-CHECKS = [the_history_of_a_standalone_daemon_is_linearizable, the_history_of_a_cluster_is_linearizable]
+@expects_errors(CORRUPTION, DISK_FAULTS, FAILED_REQUESTS)
+@mark('full')
+def the_history_of_a_cluster_with_a_released_peer_is_linearizable(bench):
+    if released_version() < 8:
+        raise CheckSkipped('INGEST_RELEASED_BIN has a release before 0.8.0')
+    with sites.three_peers(bench, has_released_peer=True) as site:
+        expect(run_history(bench, site).forwarded_count, 'no write was forwarded')
+
+
+CHECKS = [
+    the_history_of_a_standalone_daemon_is_linearizable,
+    the_history_of_a_cluster_is_linearizable,
+    the_history_of_a_cluster_with_a_released_peer_is_linearizable,
+]

@@ -1,11 +1,13 @@
 """The installations of the history test. Every connection to a daemon passes through a `Link`."""
 import contextlib
+import itertools
 
-from cluster_version import expect_newest_version
+from cluster_version import NEWEST_VERSION, expect_newest_version
 from disks.servers import Server, Servers
 from history.links import Link
 from operations.balancer import balancer
 from ports import free_port
+from releases.checks_release import mix_with_release, released_version
 from wire import API
 
 SETTINGS = {
@@ -33,9 +35,11 @@ class Node:
 class Site:
     """`routes`: the ways in which clients connect, each as the API ports that they are given and an S3 port."""
 
-    def __init__(self, nodes, cluster=None):
+    def __init__(self, nodes, cluster=None, released=()):
+        """`released`: nodes that run a release. Those can ignore the condition of a PUT, so they serve only S3."""
         self.nodes, self.cluster = nodes, cluster
-        self.routes = [([node.api.port], node.s3.port) for node in nodes]
+        self.api_nodes = [node for node in nodes if node not in released]
+        self.routes = [([api.api.port], node.s3.port) for api, node in zip(itertools.cycle(self.api_nodes), nodes)]
 
 
 @contextlib.contextmanager
@@ -47,15 +51,20 @@ def standalone(bench):
 
 
 @contextlib.contextmanager
-def three_peers(bench):
+def three_peers(bench, has_released_peer=False):
     """Clients use one peer's address, a list of all three, and the manual's load balancer."""
     cluster = Servers(bench, peers=3, disks=2)
-    site = Site(nodes := [Node(peer) for peer in cluster.peers], cluster)
+    nodes = [Node(peer) for peer in cluster.peers]
+    released = [bench.random.choice(nodes)] if has_released_peer else []
+    if released:
+        mix_with_release(cluster, [node.daemon for node in released])
+    site = Site(nodes, cluster, released)
+    nodes = site.api_nodes
     with cluster, balancer(bench, [(node.api.port, node.s3.port) for node in nodes]) as (api, s3):
         cluster.expect_voters(3)
         for peer in cluster.peers:
-            expect_newest_version(peer)
-        for first in range(3):
+            expect_newest_version(peer, released_version() if released else NEWEST_VERSION)
+        for first in range(len(nodes)):
             site.routes.append(([node.api.port for node in nodes[first:] + nodes[:first]], nodes[first].s3.port))
         site.routes += [([api], s3)] * 2
         yield site

@@ -341,6 +341,15 @@ def configure_as_released(bench, daemons):
         daemon.program = released_daemon()
 
 
+def mix_with_release(cluster, released):
+    """Configures a cluster that has not started yet, so that these peers run the release and the others admit them."""
+    for peer in cluster.peers:
+        if peer in released:
+            peer.program = released_daemon()
+        else:
+            peer.environment[HOLD_BACK] = str(released_version())
+
+
 def switch(daemon, program, hold_back=False):
     """Stops a daemon and selects the program for its next start. `hold_back` keeps the version of the release."""
     daemon.stop()

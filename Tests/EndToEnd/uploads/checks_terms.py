@@ -3,19 +3,22 @@
 TERMS_SEEDS sets the number of seeds, of which the first is --seed.
 """
 
+import contextlib
 import os
 import pathlib
 import random
 import shutil
 
+from calls import bearer
 from catalog import mark
 from cli.checks_client_versions import write_tree
 from cli.checks_resume_client import CountingProxy
 from client import DONE, NO_SPACE, REFUSED, Client
 from cluster import MIB
-from daemon import expect
-from disks.servers import Server
-from releases.checks_release import released_daemon, released_version
+from cluster_version import expect_newest_version
+from daemon import CheckSkipped, expect
+from disks.servers import Server, Servers
+from releases.checks_release import mix_with_release, released_daemon, released_version
 from uploads.checks_streams import files
 
 ADMIN = 'a' * 32
@@ -35,16 +38,17 @@ EVENTS = {
 class Site:
     """A server with three disks, on which the token `lab` owns the datasets `data` and `other`."""
 
-    def __init__(self, bench, name, redundancy=(), quota=1 << 40, capacity=3 << 30):
-        self.bench = bench
+    def __init__(self, bench, name, redundancy=(), quota=1 << 40, capacity=3 << 30, is_mixed=False):
+        """`is_mixed`: the server has one disk, and two peers that run the release have the others."""
+        self.bench, self._running = bench, contextlib.ExitStack()
         tokens = bench.directory / 'tokens'
         tokens.write_text(ADMIN + '\n')
         tokens.chmod(0o600)
-        self.daemon = Server(bench, 3, name=name, environment={
+        environment = {
             'INGESTD_API_TOKEN_FILE': str(tokens), 'INGESTD_STORAGE_CAPACITY': str(capacity // 3),
-            'INGESTD_CLUSTER_SHARD_SIZE': '4MiB'})
-        self.daemon.headers = [('Authorization', f'Bearer {ADMIN}')]
-        self.daemon.start().expect_disks()
+            'INGESTD_CLUSTER_SHARD_SIZE': '4MiB'}
+        self._daemons = self._start(name, environment, is_mixed)
+        self.daemon = self._daemons[0]
         self.admin, self.client = Client(bench, self.daemon.api), Client(bench, self.daemon.api)
         self.home = bench.directory / f'{name}-home'
         self.home.mkdir()
@@ -53,6 +57,21 @@ class Site:
         (self.home / 'token').write_text(token)
         self.add_small('data', *redundancy)
         self.add_small('other')
+
+    def _start(self, name, environment, is_mixed):
+        if not is_mixed:
+            daemon = Server(self.bench, 3, name=name, environment=environment)
+            daemon.headers = bearer(ADMIN)
+            daemon.start().expect_disks()
+            self._running.callback(daemon.stop)
+            return [daemon]
+        cluster = Servers(self.bench, peers=3, disks=1, name=name, environment=environment)
+        for peer in cluster.peers:
+            peer.headers = bearer(ADMIN)
+        mix_with_release(cluster, cluster.peers[1:])
+        self._running.enter_context(cluster)
+        expect_newest_version(cluster.peers[0], released_version())
+        return cluster.peers
 
     def start_add(self, *words, **settings):
         return self.client.start(
@@ -91,14 +110,14 @@ class Site:
         return {row['name']: round(row['used_bytes'] / MIB) for row in self.daemon.api.get_lines('/usage')}
 
     def close(self):
-        self.daemon.stop()
-        for disk in self.daemon.disks:
+        self._running.close()
+        for disk in (disk for daemon in self._daemons for disk in daemon.disks):
             for path in disk.shard_paths:
                 path.unlink()
         shutil.rmtree(self.home)
 
 
-def difference(bench, seed, program=None):
+def difference(bench, seed, program=None, is_mixed=False):
     draw = random.Random(seed)
     event, count = list(EVENTS)[seed % len(EVENTS)], draw.randint(34, 38)
     redundancy, overhead = draw.choice([(['--erasure', '2+1'], 1.5), (['--rmin', 2, '--rmax', 2], 2)])
@@ -110,7 +129,7 @@ def difference(bench, seed, program=None):
     tree = write_tree(bench.directory / f'tree{seed}', files(seed, count))
     results, messages = [], []
     for name, path in ('single', ['--resume', 'never']), ('streams', ['--streams', draw.randint(2, 4)]):
-        site = Site(bench, f'{name}{seed}', redundancy, **limits)
+        site = Site(bench, f'{name}{seed}', redundancy, is_mixed=is_mixed, **limits)
         site.client.program = program or site.client.program
         status, said = site.add_during(event, offset, *options, *path, tree)
         if event in ('removal', 'transfer'):
@@ -143,6 +162,15 @@ def the_service_keeps_the_terms_for_a_released_client(bench):
         expect(not found, '%s', found)
 
 
+@mark('full')
+def an_add_in_streams_ends_as_one_request_does_with_released_peers(bench):
+    if released_version() < 8:
+        raise CheckSkipped('INGEST_RELEASED_BIN has a release before 0.8.0')
+    seeds = range(bench.options.seed, bench.options.seed + len(EVENTS))
+    found = [difference(bench, seed, is_mixed=True) for seed in seeds]
+    expect(not any(found), '%s', '\n'.join(filter(None, found)))
+
+
 @mark('ci')
 def a_rerun_after_a_removal_reuses_the_stored_shards(bench):
     site, tree = Site(bench, 'server'), write_tree(bench.directory / 'tree', files('removed'))
@@ -171,6 +199,7 @@ def unused_shards_do_not_block_a_rerun(bench):
 CHECKS = [
     an_add_in_streams_ends_as_one_request_does,
     the_service_keeps_the_terms_for_a_released_client,
+    an_add_in_streams_ends_as_one_request_does_with_released_peers,
     a_rerun_after_a_removal_reuses_the_stored_shards,
     unused_shards_do_not_block_a_rerun,
 ]
