@@ -81,7 +81,9 @@ final class ArchiveImport {
         guard case .new(let facts) = added else { return }
         try links?.add(facts.links, of: section.cid, bytes: block)
         let isNode = Skeleton.includes(section.cid, head: block, byteCount: block.count)
-        if isNode { try await sink.noteNodeOfStream() }
+        if isNode || Self.isNodeInOtherCodec(section.cid, block) {
+            try await sink.noteNodeOfStream()
+        }
         if sink.isIndexed, isNode {
             record(.node(section.cid, Array(block)))
             journaledNodes?.announce(section.cid, byteCount: block.count)
@@ -89,6 +91,12 @@ final class ArchiveImport {
             record(.block(section.cid, byteCount: block.count, facts))
         }
         try await sink.put(section.cid, BlockBytes(payload: block))
+    }
+
+    /// A shard lists its blocks by digest, so a later link can name any of them as dag-pb.
+    private static func isNodeInOtherCodec(_ cid: CID, _ block: UnsafeRawBufferPointer) -> Bool {
+        // A block that is not valid dag-pb has no links.
+        cid.codec != .dagPB && (try? DagPBNode(decoding: block))?.links.isEmpty == false
     }
 
     func finish() async throws -> ImportedEntry {

@@ -42,6 +42,8 @@ final class InheritedBlocks {
     let selection: InheritedSelection
     private let shards: [ShardDescription]
     private let leafShards: Set<CID>
+    /// By shard.
+    private let cidLengths: [CIDLengths]
     let sections: InheritedSections
     private let reader: ShardReader
     /// Two bits for each section: whether it is an omitted leaf as a raw block, and as dag-pb.
@@ -63,10 +65,17 @@ final class InheritedBlocks {
         let isSmall = source.shards.reduce(0) { $0 + $1.description.blockCount } <= memoryEntryLimit
         let sections = try InheritedSections(
             scratch: isSmall ? MemoryScratch() : peer.storage.scratch)
+        var cidLengths: [CIDLengths] = []
         try await source.readSections(with: reader, log: peer.log) { _, listed in
             sections.beginShard()
-            try await listed.forEachBatch(sections.add)
+            var lengths = CIDLengths()
+            try await listed.forEachBatch { batch in
+                try sections.add(batch)
+                lengths.add(batch)
+            }
+            cidLengths.append(lengths)
         }
+        self.cidLengths = cidLengths
         try await peer.storage.workers.run { try sections.sort() }
         (selection, shards) = (source.selection, source.shards.map(\.description))
         leafShards = source.leafShards
@@ -133,6 +142,14 @@ final class InheritedBlocks {
         // The size cannot tell a leaf from a node, because nothing has verified it.
         let codec = link.target.codec
         return codec == .raw || codec == .dagPB && leafShards.contains(block.shard) ? block : nil
+    }
+
+    /// Whether the digest index confirms the length of a stated block. A plain section includes its CID,
+    /// which can be longer or shorter than that of a link.
+    func confirmsLength(of block: Block, linkedAs cid: CID) -> Bool {
+        let number = block.extent.shard
+        return block.extent.envelopeByteCount == nil
+            && cidLengths[number].average(is: cid.byteCount, in: shards[number])
     }
 
     /// - Parameter found: All sections with the block's key.

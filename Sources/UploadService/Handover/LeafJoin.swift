@@ -3,15 +3,15 @@ import Multiformats
 /// Finds the inherited leaves that received blocks link to, by merging two sorted files (RFC 0043).
 ///
 /// A raw block is a leaf, and so is any in a shard of leaves. Its link gives its length, which must be
-/// the stored one. The length of a compressed block has no second source, so its shard's total must
-/// match too. Any other block takes a scan of its shard.
+/// the stored one. If the digest index cannot confirm that, the shard's total must match too. Any other
+/// block takes a scan of its shard.
 struct LeafJoin {
     /// What happens to all links to one block.
     private enum Outcome {
         case adopted
         /// The completeness check follows the links.
         case kept
-        /// The second pass decides, when the totals of the compressed shards are known.
+        /// The second pass decides, when the totals of the shards are known.
         case postponed
     }
 
@@ -34,7 +34,10 @@ struct LeafJoin {
         try await join { link, sections in
             let stated = inherited.stated(by: link, among: sections)
             if let extent = stated?.extent { totals[extent.shard].add(extent.byteCount) }
-            if trustsLinks, stated?.extent.envelopeByteCount != nil { return .postponed }
+            if trustsLinks, let stated, !inherited.confirmsLength(of: stated, linkedAs: link.target)
+            {
+                return .postponed
+            }
             return try await settle(link, sections, proven: trustsLinks ? stated : nil)
         }
         guard links.count > 0 else { return }

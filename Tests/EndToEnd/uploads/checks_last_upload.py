@@ -50,10 +50,14 @@ def frame_lengths(journal):
         position += 16 + length
 
 
+def only_index(daemon):
+    pages = sorted(page for path in daemon.index_paths for page in archives.Shard(path.read_bytes()).blocks.values())
+    return b''.join(page[8:] for page in pages)
+
+
 def skeleton_nodes(daemon):
     """{digest: bytes} of the nodes in the daemon's only index (RFC 0018)."""
-    pages = sorted(page for path in daemon.index_paths for page in archives.Shard(path.read_bytes()).blocks.values())
-    index = b''.join(page[8:] for page in pages)
+    index = only_index(daemon)
     shard_count, entry_count, skeleton_bytes = struct.unpack_from('>3Q', index, 8)
     skeleton, nodes = index[len(index) - skeleton_bytes:], {}
     for number in range(entry_count):
@@ -107,7 +111,7 @@ def sealed_upload(daemon, blocks, in_stream, **parameters):
     """An open upload whose sealed shards have these blocks."""
     first = Resumable(daemon, format='car', shard_size=2 * MIB, **parameters)
     filler = [leaf(random_bytes(f'filler {number}', MIB)).block for number in range(8)]
-    body = archives.archive_of_blocks(*blocks, *filler)[1]
+    body = archives.archive_of_blocks(leaf(b'root').block, *blocks, *filler)[1]
     writer = first
     if in_stream:
         writer = Resumable(daemon, [('Upload-Joins', upload_id(first))], format='car', shard_size=2 * MIB, **parameters)
@@ -141,6 +145,55 @@ def a_link_with_a_wrong_size_does_not_hide_the_children_of_an_omitted_node(bench
 
 
 @mark('ci')
+def a_link_with_another_cid_and_a_wrong_size_is_not_trusted(bench):
+    """A digest index lists a block by its digest alone, and with the length of its CID included."""
+    with bench.daemon() as daemon:
+
+        def commit(stored, linked):
+            first = sealed_upload(daemon, [stored], in_stream=True)
+            last = Resumable(daemon, [('Upload-Continues', upload_id(first))], format='car')
+            # A small version gets no dataset index.
+            others = [leaf(b'%d' % number) for number in range(2000)]
+            top = file_node(b'', [linked, *others])
+            body = archives.archive_of_blocks(top.block, *(other.block for other in others))[1]
+            return last.patch(0, body, is_last=True), top.content
+
+        # A CIDv0 is two bytes shorter than the link's CID.
+        child = file_node(random_bytes('leaf', 50_000), [])
+        cid, data = child.block
+        answer, content = commit((cid[2:], data), child._replace(total_bytes=len(data) - 2))
+        expect(answer.status == 200, 'the commit failed: %s', answer)
+        daemon.expect_reads(answer.headers['upload-root'], content)
+        index = only_index(daemon)
+        (length,) = struct.unpack_from('>32x12xI', index, index.index(cid[4:]))
+        expect(length == len(data), 'the index has the length %d for a block of %d bytes', length, len(data))
+
+        inner = file_node(b'', [leaf(b'never sent')])
+        data = inner.block[1]
+        answer, _ = commit(archives.block_of(archives.RAW, data), inner._replace(total_bytes=len(data)))
+        expect(answer.status >= 400, 'a node without its child is committed: %s', answer)
+
+
+def read_bytes(daemon):
+    return int(re.search(r'rchar: (\d+)', pathlib.Path(f'/proc/{daemon.process.pid}/io').read_text())[1])
+
+
+@mark('ci')
+def unused_blocks_do_not_cause_a_scan_of_a_plain_shard(bench):
+    leaves = [leaf(random_bytes(f'small {number}', 100 + 20 * number)) for number in range(400)]
+    top = file_node(b'', leaves[::2])
+    root, body = archives.archive_of_blocks(top.block)
+    with bench.daemon() as daemon:
+        first = sealed_upload(daemon, [child.block for child in leaves], in_stream=True)
+        last = Resumable(daemon, [('Upload-Continues', upload_id(first))], format='car')
+        before = read_bytes(daemon)
+        answer = last.patch(0, body, is_last=True)
+        expect((read := read_bytes(daemon) - before) < MIB / 2, 'the commit has read %d bytes', read)
+        expect(answer.headers.get('upload-root') == root, 'the commit failed: %s', answer)
+        daemon.expect_reads(root, top.content)
+
+
+@mark('ci')
 def the_commit_does_not_read_the_dag_pb_leaves_of_streams(bench):
     """A scan reads all of a shard whose blocks are small."""
     size = 36 * MIB
@@ -148,20 +201,21 @@ def the_commit_does_not_read_the_dag_pb_leaves_of_streams(bench):
     (tree / 'empty').mkdir()
     (tree / 'link').symlink_to('large')
     with bench.daemon() as daemon:
-
-        def read_bytes():
-            return int(re.search(r'rchar: (\d+)', pathlib.Path(f'/proc/{daemon.process.pid}/io').read_text())[1])
-
+        old = ['--profile', 'unixfs-v0-2015']
+        cases = {'v1': [], 'v0': old, 'raw v0': [*old, '--raw-leaves']}
         read = {}
-        for profile in 'unixfs-v1-2025', 'unixfs-v0-2015':
-            before = read_bytes()
-            Client(bench, daemon.api).add('--profile', profile, '--chunker', 'size-4096', '--name', profile, tree)
-            read[profile] = read_bytes() - before
+        for name, options in cases.items():
+            before = read_bytes(daemon)
+            Client(bench, daemon.api).add(*options, '--chunker', 'size-4096', '--name', name, tree)
+            read[name] = read_bytes(daemon) - before
         bench.note = f'bytes read: {read}'
-        expect(read['unixfs-v0-2015'] < read['unixfs-v1-2025'] + size / 4, '%s', bench.note)
+        # The daemon reads the data once in any case.
+        expect(max(read.values()) < 1.4 * size, '%s', bench.note)
 
 
 CHECKS = [
+    unused_blocks_do_not_cause_a_scan_of_a_plain_shard,
+    a_link_with_another_cid_and_a_wrong_size_is_not_trusted,
     the_commit_does_not_read_the_dag_pb_leaves_of_streams,
     the_index_has_the_nodes_of_a_last_upload_that_was_restarted,
     a_link_with_a_wrong_size_does_not_hide_the_children_of_an_omitted_node,
