@@ -73,8 +73,6 @@ package enum ErrorCode: String, CaseIterable, Sendable {
     // The service cannot
     case internalError = "internal-error"
     case notImplemented = "not-implemented"
-    /// The erasure coding library is not installed.
-    case erasureUnavailable = "erasure-unavailable"
     case compressionUnavailable = "compression-unavailable"
     case unavailable = "unavailable"
     /// An operator has said that nothing is to change.
@@ -111,7 +109,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .rangeNotSatisfiable: 416
         case .tooManyUploads, .tooManyRequests: 429
         case .internalError: 500
-        case .notImplemented, .erasureUnavailable, .compressionUnavailable: 501
+        case .notImplemented, .compressionUnavailable: 501
         case .unavailable, .readOnly, .shuttingDown, .shardUnreadable: 503
         case .noSpace: 507
         }
@@ -195,7 +193,6 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .internalError: "The service failed"
         case .notImplemented: "Not implemented"
         case .compressionUnavailable: "Compression is not available"
-        case .erasureUnavailable: "Erasure coding is not available"
         case .unavailable: "The service is not available"
         case .readOnly: "The cluster is read-only"
         case .shuttingDown: "The service is stopping"

@@ -1,4 +1,3 @@
-import ErasureCoding
 import IngestAPI
 import PeerRuntime
 import Pinset
@@ -131,11 +130,6 @@ extension UploadMaker {
     /// - Throws: If the cluster cannot store shards with the policy's erasure code.
     private func checkErasure(of policy: AllocationPolicy) async throws {
         try await peer.versions.require(version: 2, for: "erasure coding")
-        do {
-            try ErasureCodec.checkAvailable()
-        } catch {
-            throw UploadServiceError.erasureUnavailable(reason: "\(error)")
-        }
         try await refusing { try await peer.driver.read { try $0.checkHosts(for: policy) } }
     }
 

@@ -47,7 +47,6 @@ struct ReassembleCommand: AsyncParsableCommand {
             }
             return try await expand(shard)
         }
-        try ErasureCodec.checkAvailable()
         let log = Logger.daemon(.warning, isJSON: false)
         let reassembly = try Reassembly(paths: fragments) { log.warning("\($0)") }
         try await withPartialFile { path in

@@ -67,12 +67,6 @@ struct HealthModelTests {
         #expect(report.issues.isEmpty && report.notes.isEmpty)
     }
 
-    @Test func aMissingCodecDegradesThePeerThatLacksIt() {
-        let report = assess { $0.codecFailure = "install libisal2" }
-        #expect(report.issues.map(\.code) == ["erasure_unavailable"])
-        #expect(report.issues.first?.peers == [ids[0].description])
-    }
-
     @Test func oneVoterDegradesThreePeersButNotTwo() {
         let three = assess { $0.voters = .known([ids[0]: true]) }
         #expect(three.health == "degraded")

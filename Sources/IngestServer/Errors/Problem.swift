@@ -1,5 +1,4 @@
 import ClusterCore
-import ErasureCoding
 import HTTPTypes
 import ImportPipeline
 import Importer
@@ -96,7 +95,6 @@ struct Problem: Error, Sendable {
         case let error as ShardIntakeError: self.init(.conflict, "\(error)")
         case let error as UploadInterrupted: self.init(.bodyCut, "\(error)")
         case is InvalidReadMessage: self.init(.badRequest, "\(error)")
-        case ErasureError.libraryMissing: self.init(.erasureUnavailable, "\(error)")
         case _ where BlockCodec.isUnavailable(error): self.init(.compressionUnavailable, "\(error)")
         case is UpgradeRequired: self.init(.upgradeRequired, "\(error)")
         case is HistoryInUse: self.init(.unavailable, "\(error)", retryAfterSeconds: 1)

@@ -15,7 +15,6 @@ struct HealthIssue {
         case misplaced
         case corruptReplicas = "corrupt_replicas"
         case rootRecordsMissing = "root_records_missing"
-        case erasureUnavailable = "erasure_unavailable"
         case compressionUnavailable = "compression_unavailable"
         case peerDown = "peer_down"
         case peerUnreachable = "peer_unreachable"

@@ -15,7 +15,7 @@ struct HealthModel {
     var report: HealthReport {
         let groups: [[HealthIssue]] = [
             consensusIssues, etcdStorageIssues, dataIssues, placementIssues, recordIssues,
-            codecIssues, compressionIssues, peerIssues, diskIssues, rejectedDiskIssues, clockIssues,
+            compressionIssues, peerIssues, diskIssues, rejectedDiskIssues, clockIssues,
             drainIssues,
             spaceIssues, dataDirectoryIssues, modeIssues,
             tokenIssues, certificateIssues,
@@ -137,16 +137,6 @@ struct HealthModel {
         case .shardsOffline: "for a draft, start the peers that are down or unreachable"
         default: "change a draft's policy with `ingest-cli dataset set`"
         }
-    }
-
-    private var codecIssues: [HealthIssue] {
-        guard let failure = observed.codecFailure else { return [] }
-        return [
-            HealthIssue(
-                code: .erasureUnavailable,
-                message: "peer \(label(observed.observer)) cannot encode or rebuild fragments",
-                remedy: failure, peers: [observed.observer])
-        ]
     }
 
     private var compressionIssues: [HealthIssue] {

@@ -1,6 +1,5 @@
 import AsyncSupport
 import ClusterCore
-import ErasureCoding
 import IngestAPI
 import Multiformats
 import PeerRuntime
@@ -116,13 +115,6 @@ struct HealthMonitor: Sendable {
             refusesWeaker: refusesWeakerPlacement && observed.clusterVersion >= 8)
         if isShort || observed.placementFailure != nil {
             observed.idleData = try await idleData(holding: .space, for: nil)
-        }
-        if observed.codedShardCount > 0 || defaultErasure != nil {
-            do {
-                try ErasureCodec.checkAvailable()
-            } catch {
-                observed.codecFailure = "\(error)"
-            }
         }
         return observed
     }

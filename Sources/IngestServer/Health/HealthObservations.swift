@@ -72,8 +72,6 @@ struct HealthObservations: Sendable {
     var fullServers: [String] = []
     /// The disks that a rebalance would leave as full as they are.
     var unrelievable: Set<PeerID> = []
-    /// Why the observer cannot load the erasure codec, if the cluster uses it.
-    var codecFailure: String?
     var unreadableCompressedData: CompressedData?
     /// The datasets whose decompression waits for free space or quota.
     var stalledDecompressionCount = 0

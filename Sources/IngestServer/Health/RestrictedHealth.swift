@@ -23,7 +23,6 @@ struct RestrictedHealth {
 
     private let model: HealthModel
     private let visible: Visible
-    private let lacksErasureCodec: Bool
 
     private var observed: HealthObservations { model.observed }
 
@@ -41,11 +40,10 @@ struct RestrictedHealth {
         allowed.drafts = visible.drafts
         model = HealthModel(allowed)
         self.visible = visible
-        lacksErasureCodec = cluster.codecFailure != nil
     }
 
     var report: HealthReport {
-        let issues = (dataIssues + codecIssues + uploadIssues).sorted {
+        let issues = (dataIssues + compressionIssues + uploadIssues).sorted {
             $0.code.severity > $1.code.severity
         }
         var report = HealthReport(
@@ -114,18 +112,15 @@ struct RestrictedHealth {
             + (isPlanned ? " for maintenance" : "")
     }
 
-    private var codecIssues: [HealthIssue] {
-        let findings: [(isPresent: Bool, code: HealthIssue.Code, data: String)] = [
-            (lacksErasureCodec, .erasureUnavailable, "erasure-coded"),
-            (visible.lacksDecompression, .compressionUnavailable, "compressed"),
-        ]
-        return findings.filter(\.isPresent).map {
+    private var compressionIssues: [HealthIssue] {
+        guard visible.lacksDecompression else { return [] }
+        return [
             HealthIssue(
-                code: $0.code,
+                code: .compressionUnavailable,
                 message:
-                    "server \(model.label(observed.observer)) lacks the library for \($0.data) data",
+                    "server \(model.label(observed.observer)) lacks the library for compressed data",
                 remedy: "use another server, and tell an operator", peers: [observed.observer])
-        }
+        ]
     }
 
     // MARK: Uploads

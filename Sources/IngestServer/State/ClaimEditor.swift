@@ -1,6 +1,5 @@
 import ClusterCore
 import EditService
-import ErasureCoding
 import IngestAPI
 import Logging
 import Multiformats
@@ -41,9 +40,7 @@ struct ClaimEditor: Sendable {
     }
 
     func change(from parameters: PinUpdateParameters) async throws -> PinChange {
-        let change = try PinChange(parameters, now: try await clock.synchronizeClusterTime())
-        if change.erasure != nil { try ErasureCodec.checkAvailable() }
-        return change
+        try PinChange(parameters, now: try await clock.synchronizeClusterTime())
     }
 
     /// How long a removal can be undone; `nil` if the request deletes immediately.

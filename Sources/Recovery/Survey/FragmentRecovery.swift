@@ -33,7 +33,6 @@ struct FragmentRecovery {
         _ shard: CID, into directory: inout ShardDirectory
     ) throws -> ShardDirectory.File? {
         guard let schemes = groups[shard] else { return nil }
-        try ErasureCodec.checkAvailable()
         try FileSystem.removeTree(workspace)
         try FileSystem.makeDirectory(workspace)
         let output = workspace + "/shard.car"

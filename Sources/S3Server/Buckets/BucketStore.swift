@@ -188,7 +188,7 @@ extension S3Error.Code {
         case .bodyCut: self = .incompleteBody
         case .tooManyUploads, .tooManyRequests: self = .slowDown
         case .noSpace: self = .insufficientStorage
-        case .upgradeRequired, .erasureUnavailable, .compressionUnavailable, .notImplemented:
+        case .upgradeRequired, .compressionUnavailable, .notImplemented:
             self = .notImplemented
         case .typeConflict, .badPath: self = .invalidArgument
         case .cidOptionsDiffer, .tooFewPeers: self = .invalidRequest

@@ -7,7 +7,6 @@ import ShardPlanner
 package enum UploadServiceError: CodedError, Equatable {
     case logUnreachable
     case readOnly
-    case erasureUnavailable(reason: String)
     case tooManyOpen(count: Int)
     case tooManyInProgress(limit: Int)
     case openShareExceeded(count: Int)
@@ -40,7 +39,6 @@ package enum UploadServiceError: CodedError, Equatable {
         switch self {
         case .logUnreachable, .stillOpening, .otherCoordinator, .coordinatorDown: .unavailable
         case .readOnly: .readOnly
-        case .erasureUnavailable: .erasureUnavailable
         case .pinnedLonger: .pinnedLonger
         case .nameNotAdmitted, .nameIsReadOnly: .forbidden
         case .inheritedPolicyUnmet: .tooFewPeers
@@ -77,7 +75,6 @@ package enum UploadServiceError: CodedError, Equatable {
                 + "quorum; reads still work; retry later or use another peer"
         case .readOnly:
             "the cluster is read-only; retry after the operator runs `ingest-cli read-only off`"
-        case .erasureUnavailable(let reason): reason
         case .pinnedLonger(let root, let end):
             "\(root) is already pinned \(end.map { "until \($0)" } ?? "permanently"), and an add "
                 + "never shortens a lifetime; omit the expiry, or change it with "
