@@ -69,7 +69,7 @@ struct CheckConfigCommand: AsyncParsableCommand {
         let count = paths.count + (configuration.storesShards ? 1 : 0)
         let needed =
             configuration.erasure.map { $0.dataCount + $0.parityCount } ?? configuration.copyCount
-        if configuration.cluster == nil, count < needed {
+        if configuration.cluster == nil, let needed, count < needed {
             errors.append(
                 "Error: the default redundancy needs \(needed) disks, but this daemon has \(count); "
                     + "add disks, or change cluster.erasure or cluster.copies")

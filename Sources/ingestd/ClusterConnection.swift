@@ -23,7 +23,7 @@ struct ClusterConnection: Sendable {
     let managed: ManagedEtcd?
     /// `false` for the first server of a new cluster, which runs the whole log itself.
     let needsOtherServers: Bool
-    private let defaults: (copyCount: Int, erasure: ErasureParameters?)
+    private let defaults: (copyCount: Int?, erasure: ErasureParameters?)
     private let process = ProcessNonce()
 
     private var namespace: String { "ingestd-" + settings.secret.fingerprint }

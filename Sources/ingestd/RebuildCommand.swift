@@ -58,11 +58,6 @@ struct RebuildCommand: AsyncParsableCommand {
             try await RecoveryPipeline($0) { print($0) }.run(
                 from: .disks(surveys: [], keepsTokens: false))
         }
-        if !disks.paths.isEmpty, configuration.erasure == nil, configuration.copyCount == 1 {
-            print(
-                "note: new datasets get 1 replica until you set cluster.erasure or cluster.copies in "
-                    + (settings.file ?? settings.data.configurationFile))
-        }
         print("start: ingestd --data \(directory)")
     }
 

@@ -107,8 +107,8 @@ struct DaemonConfiguration: Sendable {
     /// Whether the data directory is a holder of shards, besides any disks.
     var storesShards: Bool
     private var configuredDomain: FailureDomain?
-    /// Replicas for uploads that specify no redundancy.
-    var copyCount = 1
+    /// Replicas for uploads that specify no redundancy; `nil` selects the automatic redundancy.
+    var copyCount: Int?
     /// The code for uploads that specify no redundancy; it takes precedence over `copyCount`.
     var erasure: ErasureParameters?
     /// The shard size limit for uploads that specify none.
@@ -226,14 +226,15 @@ struct DaemonConfiguration: Sendable {
         refusesWeakerPlacement = try values.flag(.refuseWeakerPlacement)
         requiresUniqueNames = try values.flag(.uniqueNames)
         if cluster != nil || !storesShards || !disks.paths.isEmpty {
-            copyCount = try values.integer(.copies, in: 1...ReplicationFactors.maximum)
+            copyCount = try values.copyCount()
             gracePeriod = try values.gracePeriod()
         } else if erasure != nil {
             throw ConfigurationError.value(
                 .erasure, given: values.text(.erasure),
                 allowed: "no value on a standalone daemon without storage.disks")
         } else {
-            // Released versions ignore an invalid value here.
+            // Released versions ignore invalid values here, and more replicas than fit.
+            copyCount = (try? values.copyCount()) == 1 ? 1 : nil
             gracePeriod =
                 try (try? values.gracePeriod()) ?? SettingValues { _ in nil }.gracePeriod()
         }

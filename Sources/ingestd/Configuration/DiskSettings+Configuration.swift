@@ -26,6 +26,6 @@ extension DiskSettings {
         takeIn = LateHolder.takeIn
         server = configuration.server
         defaultRedundancy =
-            configuration.erasure?.description ?? configuration.copyCount.counting("replica")
+            configuration.erasure?.description ?? configuration.copyCount?.counting("replica")
     }
 }

@@ -3,6 +3,8 @@ struct Setting: Sendable {
     /// Dotted name, as in `api.listen`.
     let name: String
     let defaultValue: String
+    /// The default of releases up to 0.9.0, if it was another one.
+    var previousDefault: String?
     /// What it does, its unit and its range; one or more lines for the file.
     let help: String
 
@@ -165,10 +167,11 @@ struct Setting: Sendable {
             cluster.copies. An existing dataset keeps its redundancy.
             """)
     static let copies = Setting(
-        name: "cluster.copies", defaultValue: "1",
+        name: "cluster.copies", defaultValue: "auto", previousDefault: "1",
         help: """
-            Default replicas per shard for uploads through this peer. With 1, losing a disk loses
-            data. An existing dataset keeps its redundancy.
+            Default replicas per shard for uploads through this peer. auto: choose replicas or an
+            erasure code from the servers and disks, so that data survives a failure. With 1,
+            losing a disk loses data. An existing dataset keeps its redundancy.
             """)
     static let shardSize = Setting(
         name: "cluster.shard-size", defaultValue: "100MiB",
@@ -191,10 +194,11 @@ struct Setting: Sendable {
             sets host. Empty: follow the other peers, or else host; disk on a standalone daemon.
             """)
     static let refuseWeakerPlacement = Setting(
-        name: "cluster.refuse-weaker-placement", defaultValue: "false",
+        name: "cluster.refuse-weaker-placement", defaultValue: "true", previousDefault: "false",
         help: """
             Refuse an upload through this peer with 507 if, because a server is full, it would not
             survive the loss of a server or zone. A server that is only down causes no refusal.
+            false: accept such an upload, with the protection that still fits.
             """)
     static let uniqueNames = Setting(
         name: "cluster.unique-names", defaultValue: "false",

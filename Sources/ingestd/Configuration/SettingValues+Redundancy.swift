@@ -3,6 +3,18 @@ import ShardPlanner
 
 /// The settings that apply to a cluster, and to a standalone daemon with disks.
 extension SettingValues {
+    /// `nil` for `auto`.
+    func copyCount() throws -> Int? {
+        let given = TextFile.trimmed(text(.copies))
+        if given.lowercased() == "auto" { return nil }
+        guard let count = Int(given), (1...ReplicationFactors.maximum).contains(count) else {
+            throw ConfigurationError.value(
+                .copies, given: given,
+                allowed: "auto, or a whole number from 1 to \(ReplicationFactors.maximum)")
+        }
+        return count
+    }
+
     func erasure() throws -> ErasureParameters? {
         let given = text(.erasure)
         do { return given.isEmpty ? nil : try ErasureParameters(parsing: given) } catch {
