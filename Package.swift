@@ -31,6 +31,7 @@ let package = Package(
     targets: [
         // C modules
         .target(name: "CShims", dependencies: ["CLibcrypto"]),
+        .target(name: "CGaloisField"),
         .target(name: "CProcess"),
         .systemLibrary(name: "CFileSystems"),
         .systemLibrary(
@@ -93,7 +94,7 @@ let package = Package(
         .target(
             name: "ErasureCoding",
             dependencies: [
-                "Hashing", "Multiformats", "PosixIO", "ShardPlanner", "ShardStorage",
+                "CGaloisField", "Hashing", "Multiformats", "PosixIO", "ShardPlanner", "ShardStorage",
                 "SharedBuffers",
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),

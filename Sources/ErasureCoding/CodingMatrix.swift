@@ -5,17 +5,17 @@ import SharedBuffers
 
 /// Computes some fragments of a shard from others, byte by byte over GF(256).
 package struct CodingMatrix: Sendable {
-    private let library: ISALibrary
+    private let arithmetic: FieldArithmetic
     private let sourceCount: Int
     private let targetCount: Int
     private let tables: [UInt8]
 
     /// - Parameter coefficients: One row of `sourceCount` factors for each target.
-    init(coefficients: [UInt8], sourceCount: Int, library: ISALibrary) {
+    init(coefficients: [UInt8], sourceCount: Int, arithmetic: FieldArithmetic) {
         let targetCount = coefficients.count / sourceCount
         var tables = [UInt8](repeating: 0, count: 32 * coefficients.count)
-        library.expandTables(Int32(sourceCount), Int32(targetCount), coefficients, &tables)
-        self.library = library
+        arithmetic.expandTables(Int32(sourceCount), Int32(targetCount), coefficients, &tables)
+        self.arithmetic = arithmetic
         self.sourceCount = sourceCount
         self.targetCount = targetCount
         self.tables = tables
@@ -36,7 +36,7 @@ package struct CodingMatrix: Sendable {
         guard count > 0, targetCount > 0 else { return }
         let inputs = sources.map { $0.baseAddress }
         let outputs = targets.map { $0.baseAddress }
-        library.encode(
+        arithmetic.encode(
             Int32(count), Int32(sourceCount), Int32(targetCount), tables, inputs, outputs)
     }
 

@@ -8,27 +8,26 @@ package struct ErasureCodec: Sendable {
     package let dataCount: Int
     package let parityCount: Int
     let parity: CodingMatrix
-    private let library: ISALibrary
+    private let arithmetic: FieldArithmetic
     /// One row of `dataCount` factors for each fragment.
     private let generator: [UInt8]
 
-    /// - Throws: `libraryMissing` if ISA-L cannot be loaded.
-    package static func checkAvailable() throws(ErasureError) { _ = try ISALibrary.load() }
-
-    package init(dataCount: Int, parityCount: Int) throws(ErasureError) {
+    package init(
+        dataCount: Int, parityCount: Int, using arithmetic: FieldArithmetic = .preferred
+    ) throws(ErasureError) {
         guard FragmentLayout.isValid(dataCount: dataCount, parityCount: parityCount) else {
             throw .invalidScheme(dataCount: dataCount, parityCount: parityCount)
         }
-        let library = try ISALibrary.load()
         var generator = [UInt8](repeating: 0, count: (dataCount + parityCount) * dataCount)
-        library.generateCauchyMatrix(&generator, Int32(dataCount + parityCount), Int32(dataCount))
+        arithmetic.generateCauchyMatrix(
+            &generator, Int32(dataCount + parityCount), Int32(dataCount))
         self.dataCount = dataCount
         self.parityCount = parityCount
-        self.library = library
+        self.arithmetic = arithmetic
         self.generator = generator
         parity = CodingMatrix(
             coefficients: Array(generator.suffix(parityCount * dataCount)), sourceCount: dataCount,
-            library: library)
+            arithmetic: arithmetic)
     }
 
     package var fragmentCount: Int { dataCount + parityCount }
@@ -46,11 +45,11 @@ package struct ErasureCodec: Sendable {
         }
         var selected: [UInt8] = sources.flatMap { factors(of: $0) }
         var inverse = selected
-        let status = library.invertMatrix(&selected, &inverse, Int32(dataCount))
+        let status = arithmetic.invertMatrix(&selected, &inverse, Int32(dataCount))
         precondition(status == 0, "distinct rows of a Cauchy generator are independent")
         return CodingMatrix(
             coefficients: targets.flatMap { multiply(factors(of: $0), by: inverse) },
-            sourceCount: dataCount, library: library)
+            sourceCount: dataCount, arithmetic: arithmetic)
     }
 
     private func factors(of fragment: Int) -> ArraySlice<UInt8> {
@@ -61,7 +60,7 @@ package struct ErasureCodec: Sendable {
         var product = [UInt8](repeating: 0, count: dataCount)
         for (row, factor) in vector.enumerated() {
             for column in 0..<dataCount {
-                product[column] ^= library.multiply(factor, matrix[row * dataCount + column])
+                product[column] ^= arithmetic.multiply(factor, matrix[row * dataCount + column])
             }
         }
         return product

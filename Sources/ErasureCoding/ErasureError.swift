@@ -1,7 +1,6 @@
 import ShardPlanner
 
 package enum ErasureError: Error, Equatable, Sendable, CustomStringConvertible {
-    case libraryMissing(reason: String)
     case invalidScheme(dataCount: Int, parityCount: Int)
     case invalidFragments([Int], dataCount: Int, parityCount: Int)
     case corruptFragment(number: Int, reason: String)
@@ -9,8 +8,6 @@ package enum ErasureError: Error, Equatable, Sendable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .libraryMissing(let reason):
-            "erasure coding requires the ISA-L library (\(reason)); install the package libisal2"
         case .invalidScheme(let data, let parity):
             "invalid erasure scheme \(data)+\(parity): both numbers must be positive and total at "
                 + "most \(FragmentLayout.maximumFragmentCount)"

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ErasureCoding
 import Foundation
 import IngestAPI
 import PeerRuntime
@@ -35,6 +36,7 @@ struct CheckConfigCommand: AsyncParsableCommand {
             let shown = mayHaveSecret ? EtcdAccess.redacted(text) : text
             print("\(setting.name): \(shown)")
         }
+        print("# erasure codes use \(FieldArithmetic.preferred)")
         printErrors(try warnings(about: configuration).map { "warning: \($0)" })
         try checkDisks(configuration)
     }

@@ -173,9 +173,4 @@ struct FragmentCodingTests {
             #expect(throws: ErasureError.self) { try codec.decoder(sources: sources, targets: [0]) }
         }
     }
-
-    @Test func aMissingLibraryNamesItsPackage() {
-        let error = #expect(throws: ErasureError.self) { try ISALibrary(path: "libabsent.so") }
-        #expect(error?.description.contains("libisal2") == true)
-    }
 }
