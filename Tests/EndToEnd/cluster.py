@@ -102,6 +102,12 @@ class Peer(Daemon):
     peer_address = None
     # Started, and not ended by the check.
     is_meant_to_run = False
+    # An empty label makes it a server of its own. By default, the daemons of this machine would count as one.
+    default_labels = {'INGESTD_PEER_HOST': ''}
+
+    def __init__(self, *arguments, **settings):
+        super().__init__(*arguments, **settings)
+        self.environment = self.default_labels | self.environment
 
     def network(self):
         """A context: what starts in it can reach the API."""
@@ -261,7 +267,8 @@ class VotingPeer(Peer):
     def init(self):
         """Makes the data directory; what the command printed."""
         done = subprocess.run(
-            [self.program, 'init', '--data', str(self.directory), *self._membership()], capture_output=True, text=True)
+            [self.program, 'init', '--data', str(self.directory), *self._membership()], capture_output=True, text=True,
+            env=os.environ | self.default_labels)
         expect(done.returncode == 0, 'init failed: %s', done.stderr)
         return done.stdout
 

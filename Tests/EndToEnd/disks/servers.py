@@ -125,6 +125,7 @@ def server(bench, disks, *init_flags, **settings):
 class ServerPeer(WithDisks, VotingPeer):
     """A cluster member whose `disks` and `init_flags` are passed to `ingestd init`."""
     init_flags = ()
+    default_labels = {}
     before_outage = staticmethod(lambda: None)
 
     def init(self):

@@ -107,7 +107,8 @@ def the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer(bench):
         *examples('docs/guides/pins.md', 'Change a pin'),
         *examples('docs/operations/security.md', 'Cluster-wide tokens'),
         'kill -9 $(cat peer3.pid)', 'wait_for "ingest-cli peers | grep -w down"', list_peers,
-        'ingestd init --data peer4 --join 127.0.0.1:9196 --secret-file peer1/cluster.secret --tls localhost:9494',
+        'ingestd init --data peer4 --join 127.0.0.1:9196 --secret-file peer1/cluster.secret --tls localhost:9494 '
+        '--host peer4',
         'start_peer 4', drain, remove, 'wait_for "ingest-cli health"', verify,
         'ingest-cli shards photos | grep peer4',
         'ingest-cli get photos -o copy --api https://localhost:9494', 'diff -r dataset copy']
