@@ -44,6 +44,7 @@ struct CheckConfigCommand: AsyncParsableCommand {
     /// Those that a start would log.
     private func warnings(about configuration: DaemonConfiguration) throws -> [String] {
         var warnings = configuration.warnings + configuration.certificateWarnings(at: .now)
+        warnings += configuration.upgrade?.warnings ?? []
         warnings += (configuration.tokens?.file.currentWarnings ?? []).map {
             "\(Setting.tokenFile.name): \($0)"
         }

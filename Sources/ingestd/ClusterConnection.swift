@@ -96,6 +96,7 @@ struct ClusterConnection: Sendable {
             cluster: settings.secret.fingerprint, endpoints: etcd.endpoints,
             isManaged: managed != nil)
         info.copies = defaults.copyCount
+        info.areCopiesChosen = defaults.copyCount != nil
         info.erasure = defaults.erasure?.description
         return info
     }

@@ -115,6 +115,7 @@ struct RunCommand: AsyncParsableCommand {
             log.error("\(removal.explanation)")
             throw Self.removedExitCode
         }
+        configuration.upgrade?.run(log: log)
         do {
             try await Daemon(
                 configuration: configuration, replacesStorage: replaceStorage, log: log,

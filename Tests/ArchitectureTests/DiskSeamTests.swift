@@ -70,7 +70,7 @@ struct DiskSeamTests {
             "ingestd/JSONLogHandler.swift: try? FileHandle.standardError.write(contentsOf: Data(line(event, at: .now)))",
         ],
         "the owner and the mode of a file that an offline command has saved": [
-            "ingestd/Configuration/ConfigurationEdit.swift: guard chmod(path, permissions) == 0 else {",
+            "ingestd/Configuration/ConfigurationEdit.swift: guard chmod(staged, permissions) == 0 else {",
             "ingestd/Configuration/FileOwner.swift: guard lchown(path, user, group) == 0 else {",
         ],
         "transactions pass the seam": [

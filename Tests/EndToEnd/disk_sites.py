@@ -83,8 +83,11 @@ NOT_REACHED = {
     'only a separate disk is probed': (
         'DiskProbe writeAndRead: FileDescriptor', 'DiskProbe writeAndRead: writeAll',
         'DiskProbe writeAndRead: synchronizeData'),
+    'only an edit of the configuration file does it': (
+        'ConfigurationEdit replace: saveFile', 'ConfigurationEdit replace: rename',
+        'ConfigurationEdit replace: removeFile', 'ConfigurationEdit replace: synchronizeDirectory'),
     'only a command that prepares or recovers separate disks does it': (
-        'ConfigurationEdit save: saveFile', 'DiskAddition apply: makeDirectory', 'DiskAddition apply: makeDirectory 2',
+        'DiskAddition apply: makeDirectory', 'DiskAddition apply: makeDirectory 2',
         'DiskAddition lock: DirectoryLock', 'DiskLabel save: saveFile',
         'NoShardsMarker save: saveFile', 'DiskRelabelling setFilesAsideIfUnknown: makeDirectory'),
     'only separate disks have copies of the root records': (

@@ -185,11 +185,12 @@ final class DiskSetupTests {
             ("storage: {headroom: 0}\n", nil),
         ] as [(String, String?)])
     func anEditKeepsTheRestOfTheFile(old: String, new: String?) throws {
-        try write(old, to: "file")
+        let mark = ConfigurationText.mark + "\n"
+        try write(mark + old, to: "file")
         let edit = Result {
             try ConfigurationEdit(["storage.disks": "/a"], in: top + "/file").save()
         }
         if new == nil { #expect(throws: ConfigurationError.self) { try edit.get() } }
-        #expect(try String(contentsOfFile: top + "/file", encoding: .utf8) == new ?? old)
+        #expect(try String(contentsOfFile: top + "/file", encoding: .utf8) == mark + (new ?? old))
     }
 }

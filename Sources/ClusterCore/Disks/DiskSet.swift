@@ -107,7 +107,7 @@ final class DiskSet: Sendable {
     /// Adds the problems of the disks to those of the data directory.
     var status: DiskStatus {
         var status = daemon.reconciler.diskStatus
-        status.defaultRedundancy = environment.settings.defaultRedundancy
+        status.sharedSettings = environment.settings.shared
         status.keys = environment.settings.keys()
         status.uploads = uploadActivity.snapshot()
         status.scrubs = scrubs.withLock { $0 }?.progress

@@ -18,8 +18,8 @@ package struct DiskSettings: Sendable {
     package var takeIn: HolderIntake = { _ in }
     /// What the disks keep for a data directory that replaces this one.
     package var server: ServerSettings?
-    /// For `DiskStatus`.
-    package var defaultRedundancy: String?
+    /// For `DiskStatus.sharedSettings`.
+    package var shared: [String: String]?
     package var directoryEncryption = DiskEncryption.unknown
     package var keys: @Sendable () -> KeyStatus? = { nil }
     /// Shared by all disks.

@@ -24,7 +24,7 @@ struct HealthModel {
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
         let notes: [[String]] = [
             voterNotes, replicaNotes, placementNotes, recoveryNotes, unknownFileNotes, clockNotes,
-            versionNotes, defaultNotes, diskNotes, maintenanceNotes, uploadNotes, importNotes,
+            versionNotes, settingNotes, diskNotes, maintenanceNotes, uploadNotes, importNotes,
             decompressionNotes, balanceNotes, rotationNotes, encryptionNotes, scrubNotes, nameNotes,
             fileSystemNotes, labelNotes,
         ]
@@ -181,18 +181,6 @@ struct HealthModel {
         return [
             "cluster version \(ClusterVersion.newest) is not active yet; it activates once every "
                 + "peer is up, upgraded and not held back by cluster.max-version"
-        ]
-    }
-
-    private var defaultNotes: [String] {
-        let known = disks.compactMap { peer, disk in
-            disk.defaultRedundancy.map { (value: $0, peer: peer) }
-        }
-        let groups = Dictionary(grouping: known, by: \.value).sorted { $0.key < $1.key }
-        guard groups.count > 1 else { return [] }
-        let listed = groups.map { "\($0) on \(labels($1.map(\.peer)))" }.joined(separator: "; ")
-        return [
-            "the default redundancy differs between peers (\(listed)); see cluster.erasure and cluster.copies"
         ]
     }
 

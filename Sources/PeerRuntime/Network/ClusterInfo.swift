@@ -31,8 +31,10 @@ package struct ClusterInfo: Codable, Sendable {
     package var endpoints: [String]
     /// Peers run these members themselves.
     package var isManaged: Bool
-    /// The member's cluster.copies; released peers do not report it.
+    /// The member's cluster.copies; `nil` for `auto`.
     package var copies: Int?
+    /// The operator has set `copies`. Releases up to 0.9.0 omit this, and report their default of 1.
+    package var areCopiesChosen: Bool?
     /// The member's cluster.erasure; releases up to 0.3.0 do not report it.
     package var erasure: String?
     /// `disk` if that is the cluster's failure domain; releases up to 0.3.0 do not report it.
@@ -54,6 +56,7 @@ package struct ClusterInfo: Codable, Sendable {
 
     package enum CodingKeys: String, CodingKey {
         case cluster, time, endpoints, copies, erasure, disk
+        case areCopiesChosen = "copies_chosen"
         case clockLag = "clock_lag"
         case stateFormat = "state_format"
         case failureDomain = "failure_domain"

@@ -23,8 +23,9 @@ package struct DiskStatus: Codable, Equatable, Sendable {
     package var spoolByteCount: Int?
     /// The shard files that each holder can still create, by its ID, if its file system limits them.
     package var freeInodeCounts: [String: Int]?
-    /// What the peer gives uploads that specify no redundancy.
-    package var defaultRedundancy: String?
+    /// The settings that all peers should agree on, by name, with equal text for equivalent values.
+    /// Releases up to 0.9.0 do not report them.
+    package var sharedSettings: [String: String]?
     /// Of the data directory, whose path is empty here, and of each disk that is online. Releases up to
     /// 0.5.0 report neither this nor `keys`.
     package var encryption: [String: DiskEncryption]?
@@ -55,6 +56,6 @@ package struct DiskStatus: Codable, Equatable, Sendable {
         case sharedFileSystems = "shared_file_systems"
         case spoolByteCount = "spool_bytes"
         case freeInodeCounts = "free_inodes"
-        case defaultRedundancy = "default_redundancy"
+        case sharedSettings = "shared_settings"
     }
 }

@@ -1,63 +1,103 @@
 import Foundation
-import IngestAPI
 import PosixIO
 
 /// A change of some settings in the configuration file, which keeps its comments and other values.
+///
+/// It also gives the file the current format, if possible, and then keeps the original as a backup.
 struct ConfigurationEdit {
+    static let byteLimit = 1 << 20
+
     private let path: String
-    private let exists: Bool
-    private let text: String
+    /// `nil` if the file does not exist.
+    private let original: [UInt8]?
+    private let edited: ConfigurationText
+    /// Where `save` keeps the original; `nil` unless the edit upgrades the file's format.
+    let backupPath: String?
 
     /// Prepares the change without writing.
     ///
+    /// - Parameter unsetting: The settings that return to their defaults.
     /// - Throws: If the file is not writable, or has a form in which the values cannot be replaced.
-    init(_ values: [String: String], in file: String) throws {
+    init(_ values: [String: String], unsetting: [Setting] = [], in file: String) throws {
         path = FileSystem.resolved(file)
         let status = try FileSystem.loadStatus(path)
-        exists = status != nil
-        let manual = ConfigurationError.notEditable(path: file, values: values)
+        let defaults = Dictionary(
+            uniqueKeysWithValues: unsetting.map { ($0.name, $0.defaultValue) })
+        let manual = ConfigurationError.notEditable(
+            path: file, values: defaults.merging(values) { $1 })
         guard status?.kind ?? .file == .file, access(FileSystem.directory(of: path), W_OK) == 0
         else { throw manual }
-        let old = exists ? try TextFile.decode(FileSystem.loadFile(path, byteLimit: 1 << 20)) : ""
-        var lines = old.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
+        original = status == nil ? nil : try FileSystem.loadFile(path, byteLimit: Self.byteLimit)
+        let old = try ConfigurationText(decoding: original ?? [], path: file)
+        var text = try old.upgraded() ?? old
+        let expected = try text.values().filter { defaults[$0.key] == nil }.merging(values) { $1 }
+        for setting in unsetting { text.unset(setting) }
         for setting in Setting.all {
-            if let value = values[setting.name] { Self.set(setting, to: value, in: &lines) }
+            if let value = values[setting.name] { text.set(setting, to: value) }
         }
-        text = lines.joined(separator: "\n")
-        let expected = try SettingValues.parse(old, path: file).merging(values) { $1 }
         // A result that does not parse needs the same advice as a wrong one.
-        guard (try? SettingValues.parse(text, path: file)) == expected else { throw manual }
+        guard (try? text.values()) == expected else { throw manual }
+        edited = text
+        if let original, text.isMarked, !old.isMarked {
+            backupPath = try Self.backupPath(for: original, of: path)
+        } else {
+            backupPath = nil
+        }
     }
 
+    /// Replaces the file atomically, with the same owner and mode.
+    ///
+    /// - Throws: Also if another process has changed the file since `init`.
     func save() throws {
-        let owner = try FileOwner(of: exists ? path : FileSystem.directory(of: path))
-        let permissions = try FileSystem.loadStatus(path)?.permissions ?? 0o644
-        try FileSystem.saveFile(path, Array(text.utf8), permissions: permissions)
-        // The umask may have removed some.
-        guard chmod(path, permissions) == 0 else {
-            throw IOError("change the mode of", path, .system(errno))
+        guard let original else {
+            let owner = try FileOwner(of: FileSystem.directory(of: path))
+            return try Self.replace(path, with: Array(edited.text.utf8), owner, permissions: 0o644)
         }
-        try owner.assign(path)
+        // A daemon that starts and a command may both edit the file, and daemons may share it.
+        let file = try FileDescriptor(path, for: .read)
+        defer { withExtendedLifetime(file) {} }
+        guard flock(file.number, LOCK_EX) == 0 else { throw IOError("lock", path, .system(errno)) }
+        guard let permissions = try FileSystem.loadStatus(path)?.permissions,
+            try FileSystem.loadFile(path, byteLimit: Self.byteLimit) == original
+        else { throw ConfigurationError.changedConcurrently(path: path) }
+        let owner = try FileOwner(of: path)
+        if let backupPath {
+            try Self.replace(backupPath, with: original, owner, permissions: permissions)
+        }
+        try Self.replace(path, with: Array(edited.text.utf8), owner, permissions: permissions)
     }
 
-    private static func set(_ setting: Setting, to value: String, in lines: inout [String]) {
-        func depth(_ line: String) -> Int { line.prefix { $0 == " " }.count }
-        func hasContent(_ line: String) -> Bool { line.dropFirst(depth(line)).first ?? "#" != "#" }
-        let key = setting.name.dropFirst(setting.section.count + 1) + ":"
-        let entry = "\(key) \(Setting.scalar(value))"
-        guard let start = lines.firstIndex(where: { $0.hasPrefix(setting.section + ":") }) else {
-            if lines.last == "" { lines.removeLast() }
-            lines += [setting.section + ":", "  " + entry, ""]
-            return
+    /// A backup with other contents stays: a deployment tool or a restore may bring an old file back.
+    private static func backupPath(for contents: [UInt8], of path: String) throws -> String {
+        var candidate = path + ".before-0.10"
+        var number = 1
+        while try FileSystem.loadStatus(candidate) != nil,
+            try FileSystem.loadFile(candidate) != contents
+        {
+            number += 1
+            candidate = "\(path).before-0.10.\(number)"
         }
-        let body = lines.indices[(start + 1)...].filter { hasContent(lines[$0]) }
-            .prefix { depth(lines[$0]) > 0 }
-        let indent = String(repeating: " ", count: body.first.map { depth(lines[$0]) } ?? 2)
-        guard let line = body.first(where: { lines[$0].hasPrefix(indent + key) }) else {
-            return lines.insert(indent + entry, at: start + 1)
+        return candidate
+    }
+
+    /// The file gets its name last, so that a crash leaves none that the daemon cannot read.
+    private static func replace(
+        _ path: String, with contents: [UInt8], _ owner: FileOwner, permissions: mode_t
+    ) throws {
+        let staged = path + ".edited"
+        do {
+            try FileSystem.saveFile(staged, contents, permissions: permissions & 0o700)
+            try owner.assign(staged)
+            guard chmod(staged, permissions) == 0 else {
+                throw IOError("change the mode of", staged, .system(errno))
+            }
+            try FileSystem.rename(staged, to: path)
+        } catch {
+            // The first error is the one to report, and the next attempt replaces the file.
+            _ = try? FileSystem.removeFile(staged)
+            throw error
         }
-        let continued = body.filter { $0 > line }.prefix { depth(lines[$0]) > indent.count }
-        lines.replaceSubrange(line...(continued.last ?? line), with: [indent + entry])
+        try FileSystem.synchronizeDirectory(FileSystem.directory(of: path))
     }
 }
 

@@ -23,6 +23,7 @@ enum ConfigurationError: Error, CustomStringConvertible {
     case halfCluster
     case disksNeedVersion(given: String)
     case notEditable(path: String, values: [String: String])
+    case changedConcurrently(path: String)
 
     var description: String {
         switch self {
@@ -49,6 +50,8 @@ enum ConfigurationError: Error, CustomStringConvertible {
             "cannot update \(path); edit it to set "
                 + values.sorted(by: <).map { "\($0): \($1)" }.joined(separator: " and ")
                 + ", then repeat this command"
+        case .changedConcurrently(let path):
+            "another process changed \(path) during the update; repeat this command"
         case .halfTLS(let certificate, let key):
             "\(certificate.name) and \(key.name) must be set together"
         }
@@ -89,6 +92,8 @@ struct DaemonConfiguration: Sendable {
     var auditRetention: Duration
     /// About settings that are valid, but probably mistaken.
     var warnings: [String]
+    /// `nil` unless the configuration file lacks the format mark.
+    var upgrade: ConfigurationUpgrade?
     /// `nil` if this peer moves no data in the background.
     var repairBytesPerSecond: Int?
     var logLevel: Logger.Level
@@ -122,6 +127,8 @@ struct DaemonConfiguration: Sendable {
     var timers: Timers
     var maxVersion: Int
     var server: ServerSettings
+    /// The settings that all peers should agree on, by name.
+    var sharedSettings: [String: String]
     var tokenFile: String?
     var compatibilityAddress: (host: String, port: Int)?
     var gateway: GatewayConfiguration?
@@ -174,6 +181,7 @@ struct DaemonConfiguration: Sendable {
         // The number may mean days or years, and a deleted entry cannot be restored.
         if UInt(values.text(.auditRetention)) != nil { auditRetention = Self.century }
         warnings = values.unitWarnings
+        upgrade = values.upgrade
         lockLimit = try values.duration(.lockLimit, in: .seconds(1)...Self.century)
         let repairRate = try values.byteCount(.repairRate) ?? 0
         repairBytesPerSecond = repairRate == 0 ? nil : repairRate
@@ -200,6 +208,7 @@ struct DaemonConfiguration: Sendable {
         self.machineName = machineName
         timers = try values.timers()
         server = ServerSettings(values)
+        sharedSettings = try values.shared()
         maxVersion =
             values.text(.maxVersion).isEmpty
             ? ClusterVersion.newest

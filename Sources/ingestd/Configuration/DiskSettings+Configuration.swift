@@ -1,5 +1,4 @@
 import ClusterCore
-import IngestAPI
 import Multiformats
 import PeerRuntime
 import PosixIO
@@ -25,7 +24,6 @@ extension DiskSettings {
         self.segments = segments
         takeIn = LateHolder.takeIn
         server = configuration.server
-        defaultRedundancy =
-            configuration.erasure?.description ?? configuration.copyCount?.counting("replica")
+        shared = configuration.sharedSettings
     }
 }

@@ -12,9 +12,12 @@ struct FileOwner: Equatable {
         (user, group) = (status.st_uid, status.st_gid)
     }
 
+    /// Whether a file that this process creates has this owner, at least after `assign`.
+    var isAssignable: Bool { geteuid() == 0 || user == geteuid() && group == getegid() }
+
     /// Does nothing unless root runs this process. It follows no symbolic link.
     func assign(_ path: String, recursively: Bool = false) throws(IOError) {
-        guard geteuid() == 0, user != 0 else { return }
+        guard geteuid() == 0, user != 0 || group != 0 else { return }
         if recursively, try FileSystem.loadStatus(path, followingLinks: false)?.kind == .directory {
             for name in try FileSystem.loadNames(ifPresent: path) where name != "lost+found" {
                 try assign(path + "/" + name, recursively: true)

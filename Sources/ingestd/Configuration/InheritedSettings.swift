@@ -17,15 +17,20 @@ extension ServerSettings {
     /// Gives a configuration from a backup the default redundancy that the server had last.
     func restoreRedundancy(in values: SettingValues) throws {
         let current = ServerSettings(values).inherited
-        guard !inherited.isEmpty, inherited != current else { return }
-        let text = inherited.sorted(by: <).map { "\($0): \($1)" }.joined(separator: ", ")
+        // A backup's protection stays if the disks name none, but its single replica does not.
+        let isUnprotected = current == [Setting.copies.name: "1"]
+        guard !inherited.isEmpty || isUnprotected, inherited != current else { return }
+        let last =
+            inherited.isEmpty ? [Setting.copies.name: Setting.copies.defaultValue] : inherited
+        let text = last.sorted(by: <).map { "\($0): \($1)" }.joined(separator: ", ")
         guard let file = values.file(deciding: .erasure), values.file(deciding: .copies) != nil
         else {
             return print("warning: flags or variables override what this server had last: \(text)")
         }
-        let obsolete = Self.inheritable.filter { current[$0.name] != nil }
-        let reset = Dictionary(uniqueKeysWithValues: obsolete.map { ($0.name, $0.defaultValue) })
-        try ConfigurationEdit(reset.merging(inherited) { $1 }, in: file).save()
+        let obsolete = Self.inheritable.filter {
+            current[$0.name] != nil && inherited[$0.name] == nil
+        }
+        try ConfigurationEdit(inherited, unsetting: obsolete, in: file).save()
         print("set \(text) in \(file): the disks have this newer default than the backup")
     }
 
@@ -45,7 +50,9 @@ extension ClusterInfo {
     /// The member's default redundancy, by setting name.
     var inheritedSettings: [String: String] {
         var settings: [String: String] = [:]
-        settings[Setting.copies.name] = copies.flatMap { $0 > 1 ? "\($0)" : nil }
+        settings[Setting.copies.name] = copies.flatMap {
+            $0 > 1 || areCopiesChosen == true ? "\($0)" : nil
+        }
         settings[Setting.erasure.name] = erasure
         return settings
     }

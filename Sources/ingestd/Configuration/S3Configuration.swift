@@ -70,6 +70,6 @@ extension Setting {
             Path-style addresses always work.
             """)
     static let s3MultipartExpiry = Setting(
-        name: "s3.multipart-expiry", defaultValue: "168h",
-        help: "Abort a multipart upload that receives no part for this long. Set it on every peer.")
+        name: "s3.multipart-expiry", defaultValue: "168h", comparedAs: .duration,
+        help: "Abort a multipart upload that receives no part for this long.")
 }

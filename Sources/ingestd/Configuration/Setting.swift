@@ -5,6 +5,8 @@ struct Setting: Sendable {
     let defaultValue: String
     /// The default of releases up to 0.9.0, if it was another one.
     var previousDefault: String?
+    /// Set if the setting concerns the whole cluster, so that `health` reports peers that disagree.
+    var comparedAs: Comparison?
     /// What it does, its unit and its range; one or more lines for the file.
     let help: String
 
@@ -72,25 +74,25 @@ struct Setting: Sendable {
             further requests get HTTP 429, or are delayed on gateway.listen. 0: unlimited.
             """)
     static let defaultUndoWindow = Setting(
-        name: "api.keep-for", defaultValue: "",
+        name: "api.keep-for", defaultValue: "", comparedAs: .duration,
         help: """
             Undo window of an HTTP removal that has no keep-for parameter, such as 24h.
             Empty: such a removal deletes immediately.
             """)
     static let defaultDraft = Setting(
-        name: "api.default-draft", defaultValue: "",
+        name: "api.default-draft", defaultValue: "", comparedAs: .text,
         help: """
             The draft that a commit or a discard takes if it names none, such as s3.
             Empty: the dataset's only draft, which may be that of a running job.
             """)
     static let undoLimit = Setting(
-        name: "api.max-keep-for", defaultValue: "",
+        name: "api.max-keep-for", defaultValue: "", comparedAs: .duration,
         help: """
             Longest undo window (--keep-for) that a token with a quota may request, at least 24h.
             Empty: unlimited.
             """)
     static let removedDataFactor = Setting(
-        name: "api.removed-data-factor", defaultValue: "2",
+        name: "api.removed-data-factor", defaultValue: "2", comparedAs: .number,
         help: """
             How many times its quota an owner's removed, restorable data may hold. Beyond that, its
             writes are refused. 0: unlimited.
@@ -138,7 +140,7 @@ struct Setting: Sendable {
         name: "cluster.etcd-password-file", defaultValue: "",
         help: "File with the password of cluster.etcd-user.")
     static let etcdCompact = Setting(
-        name: "cluster.etcd-compact", defaultValue: "true",
+        name: "cluster.etcd-compact", defaultValue: "true", comparedAs: .flag,
         help: "Compact etcd after trimming the log, which discards the history of all its keys.\n"
             + "If other applications share the etcd, or cluster.etcd-user lacks the root role,\n"
             + "set false and enable its auto-compaction.")
@@ -161,13 +163,13 @@ struct Setting: Sendable {
             name in place of 0.0.0.0.
             """)
     static let erasure = Setting(
-        name: "cluster.erasure", defaultValue: "",
+        name: "cluster.erasure", defaultValue: "", comparedAs: .erasureCode,
         help: """
             Default erasure code for uploads through this peer, e.g. 4+2. It takes precedence over
             cluster.copies. An existing dataset keeps its redundancy.
             """)
     static let copies = Setting(
-        name: "cluster.copies", defaultValue: "auto", previousDefault: "1",
+        name: "cluster.copies", defaultValue: "auto", previousDefault: "1", comparedAs: .number,
         help: """
             Default replicas per shard for uploads through this peer. auto: choose replicas or an
             erasure code from the servers and disks, so that data survives a failure. With 1,
@@ -181,7 +183,7 @@ struct Setting: Sendable {
             `init --disk` sets 1GiB.
             """)
     static let compress = Setting(
-        name: "cluster.compress", defaultValue: "false",
+        name: "cluster.compress", defaultValue: "false", comparedAs: .flag,
         help: """
             Compress new datasets and plain pins that are uploaded through this peer. Needs libzstd.
             An existing dataset keeps its policy.
@@ -195,16 +197,17 @@ struct Setting: Sendable {
             """)
     static let refuseWeakerPlacement = Setting(
         name: "cluster.refuse-weaker-placement", defaultValue: "true", previousDefault: "false",
+        comparedAs: .flag,
         help: """
             Refuse an upload through this peer with 507 if, because a server is full, it would not
             survive the loss of a server or zone. A server that is only down causes no refusal.
             false: accept such an upload, with the protection that still fits.
             """)
     static let uniqueNames = Setting(
-        name: "cluster.unique-names", defaultValue: "false",
+        name: "cluster.unique-names", defaultValue: "false", comparedAs: .flag,
         help: """
             Refuse a request through this peer that would give a dataset a name that another owner
-            has. Set it on every server. Takes effect with cluster version 9.
+            has. Takes effect with cluster version 9.
             """)
     static let maxVersion = Setting(
         name: "cluster.max-version", defaultValue: "",
@@ -220,7 +223,7 @@ struct Setting: Sendable {
             behind fetches a snapshot from another peer.
             """)
     static let gracePeriod = Setting(
-        name: "cluster.grace-period", defaultValue: "5m",
+        name: "cluster.grace-period", defaultValue: "5m", comparedAs: .duration,
         help: "How long a peer or disk may be down before its shards are repaired elsewhere.")
     static let repairRate = Setting(
         name: "cluster.repair-rate", defaultValue: "100MiB",
@@ -258,10 +261,10 @@ struct Setting: Sendable {
         name: "storage.scrub-period", defaultValue: "168h",
         help: "Interval between scrubs of all local shards.")
     static let auditRetention = Setting(
-        name: "audit.retention", defaultValue: "400d",
-        help: "How long this peer keeps audit entries. Use the same value on all peers.")
+        name: "audit.retention", defaultValue: "400d", comparedAs: .duration,
+        help: "How long this peer keeps audit entries.")
     static let lockLimit = Setting(
-        name: "locks.max", defaultValue: "3653d",
+        name: "locks.max", defaultValue: "3653d", comparedAs: .duration,
         help: "How far ahead a new lock on a version may end. The default is ten years.")
     static let memory = Setting(
         name: "data.memory", defaultValue: "",
@@ -317,34 +320,4 @@ struct Setting: Sendable {
         lockLimit,
         logLevel, logFormat, tracesEndpoint,
     ]
-
-    /// The configuration file that `init` writes: every setting with its default, and what it does.
-    ///
-    /// - Parameter values: Replacements for defaults, by setting name.
-    static func commentedFile(with values: [String: String] = [:]) -> String {
-        var text = """
-            # ingestd configuration. Validate changes with: ingestd check-config
-            # Precedence: flags, then the environment (INGESTD_API_LISTEN for api.listen), then this file.
-
-            """
-        var section = ""
-        for setting in all {
-            if setting.section != section {
-                section = setting.section
-                text += "\n\(section):\n"
-            }
-            for line in setting.help.split(separator: "\n") { text += "  # \(line)\n" }
-            let value = scalar(values[setting.name] ?? setting.defaultValue)
-            text += "  \(setting.name.dropFirst(section.count + 1)): \(value)\n"
-        }
-        return text
-    }
-
-    static func scalar(_ value: String) -> String {
-        if value.isEmpty { return "\"\"" }
-        let isPlain =
-            value.allSatisfy { $0.isLetter || $0.isNumber || "/.:-_".contains($0) }
-            && value.lowercased() != "null" && value.first != "-" && value.last != ":"
-        return isPlain ? value : "'" + value.replacing("'", with: "''") + "'"
-    }
 }

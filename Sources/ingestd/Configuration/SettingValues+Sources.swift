@@ -14,11 +14,18 @@ extension SettingValues {
     ) throws -> SettingValues {
         try checkVariables(environment.keys)
         let exists = try FileSystem.loadStatus(file) != nil
-        let saved = exists || fileIsRequired ? try readFile(file) : [:]
+        let text = exists || fileIsRequired ? try readText(file) : nil
+        let saved = try text?.values() ?? [:]
         let variables = Setting.all.filter { environment[$0.variable] != nil }.map(\.name)
-        return SettingValues(file: file, overridden: Set(variables + flags.keys)) { name in
+        let overridden = Set(variables + flags.keys)
+        var values = SettingValues(file: file, overridden: overridden) { name in
             flags[name] ?? environment[Setting.variable(of: name)] ?? saved[name]
         }
+        if let text, !text.isMarked {
+            let outdated = try text.outdatedSettings().filter { !overridden.contains($0.name) }
+            values.upgrade = ConfigurationUpgrade(path: file, outdated: outdated)
+        }
+        return values
     }
 
     /// A misspelt variable would silently leave its default in force.
@@ -40,19 +47,20 @@ extension SettingValues {
         }
     }
 
-    /// A misspelt key, or a value of another form, would silently leave its default in force.
-    ///
-    /// - Returns: The values by setting name. A YAML null counts as not set.
+    /// The values of a configuration file that apply, by setting name.
     static func readFile(_ path: String) throws -> [String: String] {
-        let contents = try FileSystem.loadFile(path, byteLimit: 1 << 20)
-        do {
-            return try parse(TextFile.decode(contents), path: path)
-        } catch let error as TextFileError {
-            throw ConfigurationError.malformedFile(path: path, reason: "\(error)")
-        }
+        try readText(path).values()
     }
 
+    private static func readText(_ path: String) throws -> ConfigurationText {
+        let contents = try FileSystem.loadFile(path, byteLimit: ConfigurationEdit.byteLimit)
+        return try ConfigurationText(decoding: contents, path: path)
+    }
+
+    /// A misspelt key, or a value of another form, would silently leave its default in force.
+    ///
     /// - Parameter path: Names the file in errors.
+    /// - Returns: The values by setting name. A YAML null counts as not set.
     static func parse(_ text: String, path: String) throws -> [String: String] {
         let root: Node?
         do {

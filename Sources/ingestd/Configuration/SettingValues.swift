@@ -9,6 +9,8 @@ struct SettingValues {
     private let file: String?
     /// The names of the settings that a flag or the environment overrides.
     private let overridden: Set<String>
+    /// `nil` unless the configuration file lacks the format mark.
+    var upgrade: ConfigurationUpgrade?
 
     init(file: String? = nil, overridden: Set<String> = [], _ lookUp: @escaping (String) -> String?)
     {
@@ -75,15 +77,18 @@ struct SettingValues {
 
     func duration(_ setting: Setting, in range: ClosedRange<Duration>) throws -> Duration {
         let given = text(setting)
-        // A number without a unit is in seconds.
-        let parsed = GoDuration.parse(UInt(given) == nil ? given : given + "s")
-        guard let duration = parsed, range.contains(duration) else {
+        guard let duration = Self.parseDuration(given), range.contains(duration) else {
             throw ConfigurationError.value(
                 setting, given: given,
                 allowed: "a duration such as 90s, 1h30m or 7d, from \(range.lowerBound) "
                     + "to \(range.upperBound)")
         }
         return duration
+    }
+
+    /// A number without a unit is in seconds.
+    static func parseDuration(_ text: String) -> Duration? {
+        GoDuration.parse(UInt(text) == nil ? text : text + "s")
     }
 
     /// Names the durations without a unit that were probably not meant as seconds.

@@ -46,7 +46,7 @@ def fitting(client, *words):
 @mark('ci')
 def unequal_servers_store_what_capacity_reports(bench):
     """An even spread would fill the small servers after 64 MiB."""
-    settings = {'INGESTD_CLUSTER_REFUSE_WEAKER_PLACEMENT': 'true', 'INGESTD_CLUSTER_SHARD_SIZE': '4MiB'}
+    settings = {'INGESTD_CLUSTER_SHARD_SIZE': '4MiB'}
     sizes = [size * MIB for size in (8, 24, 24, 24)]
     with Servers(bench, peers=4, disks=2, erasure='4+2', capacities=sizes, environment=settings) as cluster:
         expect_newest_version(cluster.peers[0])
@@ -63,7 +63,8 @@ def unequal_servers_store_what_capacity_reports(bench):
 def a_full_server_is_foreseen_and_shown_in_every_view(bench):
     sizes, settings = [4 * MIB, 256 * MIB, 256 * MIB], {'INGESTD_CLUSTER_SHARD_SIZE': '4MiB'}
     cluster = Servers(bench, peers=3, disks=2, erasure='2+1', capacities=sizes, environment=settings)
-    cluster.peers[2].environment['INGESTD_CLUSTER_REFUSE_WEAKER_PLACEMENT'] = 'true'
+    for peer in cluster.peers[:2]:
+        peer.environment['INGESTD_CLUSTER_REFUSE_WEAKER_PLACEMENT'] = 'false'
     with cluster:
         api = cluster.peers[1].api
         for peer in cluster.peers:

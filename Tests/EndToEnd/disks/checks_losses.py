@@ -185,7 +185,7 @@ def a_restore_keeps_the_default_redundancy_that_the_disks_have(bench):
         expect(any('uncommitted dataset with one replica' in note for note in notes), 'the notes are %s', notes)
         daemon.stop()
         settings = daemon.directory / 'ingestd.yaml'
-        settings.write_text(re.sub(r'(?m)^  erasure: .*', "  erasure: '2+2'", settings.read_text()))
+        settings.write_text(re.sub(r'(?m)^  #?erasure: .*', "  erasure: '2+2'", settings.read_text()))
         daemon.start().expect_disks()
         # A change to a dataset waits for the facts.
         call(daemon.api, 'POST', '/catalog/weak', keep_last=5)

@@ -82,7 +82,7 @@ def health_notes_that_default_redundancies_differ(bench):
     cluster = Servers(bench, peers=2, disks=2, erasure='2+1', environment=SETTINGS)
     cluster.peers[1].init_flags += ['--copies', '2']
     with cluster:
-        eventually(lambda: 'default redundancy differs' in str(cluster.peers[0].api.get_json('/health/report')),
+        eventually(lambda: 'cluster.erasure differs' in str(cluster.peers[0].api.get_json('/health/report')),
                    'there is no note')
 
 

@@ -69,7 +69,8 @@ class Server:
         text = path.read_text()
         for section, lines in re.findall(r'(\S+):\n((?:  .*\n)+)', settings):
             for key, value in re.findall(r'(\S+): (.*)', lines):
-                text, count = re.subn(rf'(?ms)(^{section}:$.*?^  {key}:)[^\n]*', rf'\1 {value}', text, count=1)
+                text, count = re.subn(
+                    rf'(?ms)(^{section}:$.*?^  )#?{key}:[^\n]*', rf'\g<1>{key}: {value}', text, count=1)
                 expect(count, 'the configuration file has no %s.%s', section, key)
         path.write_text(text)
 
