@@ -3,9 +3,9 @@
 
     Tests/EndToEnd/release_fixtures.py DIRECTORY_OF_RELEASED_PROGRAMS VERSION
 
-writes earlier/VERSION-standalone.tar.xz, VERSION-cluster.tar.xz and VERSION-zones.tar.xz. Each archive also holds
-manifest.json, with what the release reported about its data. Keys and tokens in the archives are generated for these
-tests.
+writes earlier/VERSION-standalone.tar.xz, VERSION-cluster.tar.xz and VERSION-defaults.tar.xz, or for 0.8.0
+VERSION-zones.tar.xz. Each archive also holds manifest.json, with what the release reported about its data. Keys and
+tokens in the archives are generated for these tests.
 
 Each cluster has one external etcd member, because a single member can restart on other ports.
 """
@@ -29,7 +29,7 @@ from cluster_version import RELEASES, expect_newest_version
 from daemon import eventually, expect
 from forms import Entry, Form, add, random_bytes
 from release_features import LIFETIME
-from releases import streamed_adds, uneven_zones
+from releases import shared_datasets, single_replicas, streamed_adds, uneven_zones
 from s3_clients import listening
 from workers import is_idle
 
@@ -106,7 +106,7 @@ def populate(daemons):
         'listings': {path: first.api.get_lines(path) for path in LISTINGS}}
 
 
-def populate_completely(bench, daemons):
+def populate_completely(bench, daemons, cluster_version):
     """Also creates what later cluster versions add, and an open upload with a base that belongs to a limited token."""
     manifest = populate(daemons)
     manifest['features'] = release_features.populate(bench, daemons)
@@ -119,8 +119,11 @@ def populate_completely(bench, daemons):
     manifest['servers'] = release_servers.populate(bench, daemons[0])
     manifest['job'] = release_peers.add_job_draft(daemons)
     manifest['streams'] = streamed_adds.populate(bench, daemons[0])
-    add_datasets(bench, daemons, manifest)
     paths = [*LISTINGS, '/datasets', *release_datasets.LISTINGS, *release_servers.LISTINGS]
+    if cluster_version >= 9:
+        manifest['shared'] = shared_datasets.populate(bench, daemons)
+        paths += shared_datasets.LISTINGS
+    add_datasets(bench, daemons, manifest)
     manifest['listings'] = {path: daemons[0].api.get_lines(path) for path in paths}
     return manifest
 
@@ -170,6 +173,8 @@ def expect_usable(bench, daemons, manifest):
         streamed_adds.expect_resumed(bench, daemon, saved)
     if 'job' in manifest:
         release_peers.commit_job_draft(bench, daemon)
+    if saved := manifest.get('shared'):
+        shared_datasets.expect_complete(daemon, saved)
     if saved := manifest.get('datasets'):
         for peer in daemons:
             release_datasets.expect_contents(peer, saved)
@@ -230,6 +235,8 @@ def generate(bench, version):
     for each in daemons:
         # The open uploads record this setting.
         each.environment['INGESTD_CLUSTER_REFUSE_WEAKER_PLACEMENT'] = 'true'
+        if RELEASES[version] >= 9:
+            each.environment |= shared_datasets.SETTINGS
     daemon.directory.parent.mkdir()
     release_servers.initialize(daemon)
     for peer in cluster.peers:
@@ -241,7 +248,7 @@ def generate(bench, version):
             lambda: sum(disk['state'] == 'up' for disk in daemons[0].api.get_lines('/disks')) == 3 * len(daemons),
             'the disks are not up')
     await_start([daemon.start()])
-    manifest = populate_completely(bench, [daemon])
+    manifest = populate_completely(bench, [daemon], RELEASES[version])
     release_servers.save_copies_of_the_state(daemon)
     daemon.stop()
     pack(daemon.directory.parent, manifest, FOLDER / f'{version}-standalone.tar.xz')
@@ -249,13 +256,19 @@ def generate(bench, version):
         await_start(cluster.peers)
         release_peers.rotate(cluster, 'add', 'use', 'drop')
         await_start(cluster.peers)
-        manifest = populate_completely(bench, cluster.peers)
+        manifest = populate_completely(bench, cluster.peers, RELEASES[version])
         release_peers.rotate(cluster, 'add', 'use')
         await_start(cluster.peers)
         release_servers.save_copies_of_the_state(cluster.peers[0])
         cluster.peers[-1].kill()
         release_peers.expect_waiting(cluster.peers[0], manifest)
     pack(cluster.directory, manifest, FOLDER / f'{version}-cluster.tar.xz')
+
+
+def generate_defaults(bench, version):
+    cluster = single_replicas.make_cluster(bench, '--peer-listen', '127.0.10.1:0')
+    manifest = single_replicas.populate(cluster, RELEASES[version])
+    pack(cluster.directory, manifest, FOLDER / f'{version}-defaults.tar.xz')
 
 
 def generate_zones(bench, version):
@@ -270,7 +283,8 @@ def main():
     parser.add_argument('version')
     given = parser.parse_args()
     options = argparse.Namespace(daemon=given.programs / 'ingestd', cli=given.programs / 'ingest-cli', seed=0)
-    for generator in generate, generate_zones:
+    # Later releases do not make the weak placement that the fixture with zones has.
+    for generator in generate, generate_zones if given.version == '0.8.0' else generate_defaults:
         with tempfile.TemporaryDirectory() as directory:
             bench = Bench(options, directory)
             try:

@@ -28,7 +28,7 @@ class Disks:
         fragments = collections.defaultdict(set)
         for shard, number in filter(None, map(_fragment, self._files.values())):
             fragments[shard].add(number)
-        return [max(self._tolerance(marker, fragments) for marker in _markers(data)) for data in items]
+        return [max(self._tolerance(marker, fragments) for marker in markers_of(data)) for data in items]
 
     def replicas(self):
         """{CID: paths} of the files of data shards. A fragment has a CID of its own."""
@@ -63,7 +63,7 @@ class Disks:
                     return
 
 
-def _markers(data):
+def markers_of(data):
     end = data[-MARKER_COUNT * MARKER_BYTES:]
     return [end[start:start + MARKER_BYTES] for start in range(0, len(end), MARKER_BYTES)]
 

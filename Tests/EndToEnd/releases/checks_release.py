@@ -34,7 +34,7 @@ RELEASES_WITHOUT_DISKS = [release for release, version in RELEASES.items() if ve
 RELEASES_WITH_DISKS = [release for release in RELEASES if release not in RELEASES_WITHOUT_DISKS]
 # The formats of the root records at each cluster version. Format 5 describes a layer or a write to a draft, and
 # format 6 a root with many claims or one of those.
-RECORD_FORMATS = {1: {2}, 2: {3}, 3: {4, 5}} | dict.fromkeys((4, 5, 6, 7, 8, 9), {4, 5, 6})
+RECORD_FORMATS = {1: {2}, 2: {3}, 3: {4, 5}} | dict.fromkeys(range(4, 11), {4, 5, 6})
 
 
 def record_formats(daemons):
@@ -257,6 +257,11 @@ def a_released_cluster_continues_its_streamed_add(bench):
 @mark('ci')
 def a_released_cluster_continues_an_add_that_released_a_shard(bench):
     open_cluster_with_disks(bench, '0.8.0')
+
+
+@mark('ci')
+def a_released_cluster_keeps_its_temporary_drafts_and_read_only_patterns(bench):
+    open_cluster_with_disks(bench, '0.9.0')
 
 
 def expect_upload_waits(cluster, manifest):
@@ -527,5 +532,6 @@ CHECKS = [
     a_released_cluster_with_tls_keeps_its_amended_attributes,
     a_released_cluster_continues_its_rotation_and_its_waiting_upload, a_released_cluster_continues_its_streamed_add,
     a_released_cluster_continues_an_add_that_released_a_shard,
+    a_released_cluster_keeps_its_temporary_drafts_and_read_only_patterns,
     a_held_back_standalone_peer_can_be_downgraded, a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer,
     the_released_client_adds_lists_gets_prunes_and_mirrors, a_mirror_follows_a_rollback_from_and_to_the_release]
