@@ -12,6 +12,12 @@ struct ConfigurationReferenceTests {
         file, the part of a name before the dot is a section, and a YAML null selects the default. `ingestd check-config`
         validates the settings and prints their effective values.
 
+        `ingestd init` writes the settings that you did not choose as comments, such as `#copies: auto`, so that they follow
+        [changed defaults](../operations/upgrades.md#changed-defaults). To change one, remove the `#`. Start a file of your own
+        with the line `# ingestd-format: 2`.
+
+        Settings marked *Same on every peer* concern the whole cluster. `ingest-cli health` has a note if they differ.
+
         - **Sizes** take a fraction and a case-insensitive unit: `500G`, `2GiB`, `1.5 TB`. `GB` is decimal; `G` and `GiB` are
           binary. The same syntax applies to flags and URL parameters.
         - **Durations** combine `ms`, `s`, `m`, `h`, `d` and `w`: `7d`, `1h30m`. In settings, a plain number means seconds,
@@ -30,7 +36,9 @@ struct ConfigurationReferenceTests {
                 text +=
                     "\n## \(section)\n\n| Setting | Environment | Default | Description |\n|---|---|---|---|\n"
             }
-            let help = setting.help.replacingOccurrences(of: "\n", with: " ")
+            let help =
+                setting.help.replacingOccurrences(of: "\n", with: " ")
+                + (setting.comparedAs == nil ? "" : " *Same on every peer.*")
             let value = setting.defaultValue.isEmpty ? "" : "`\(setting.defaultValue)`"
             text += "| `\(setting.name)` | `\(setting.variable)` | \(value) | \(help) |\n"
         }

@@ -15,6 +15,8 @@ from forms import random_bytes
 from imports.sources import Importer
 from imports.sources import settings as import_settings
 
+ACCEPT_WEAKER = {'INGESTD_CLUSTER_REFUSE_WEAKER_PLACEMENT': 'false'}
+
 
 def on_terminal(client, *words, status=DONE):
     """The text on one line, after a check of its width."""
@@ -64,7 +66,7 @@ def a_full_server_is_foreseen_and_shown_in_every_view(bench):
     sizes, settings = [4 * MIB, 256 * MIB, 256 * MIB], {'INGESTD_CLUSTER_SHARD_SIZE': '4MiB'}
     cluster = Servers(bench, peers=3, disks=2, erasure='2+1', capacities=sizes, environment=settings)
     for peer in cluster.peers[:2]:
-        peer.environment['INGESTD_CLUSTER_REFUSE_WEAKER_PLACEMENT'] = 'false'
+        peer.environment |= ACCEPT_WEAKER
     with cluster:
         api = cluster.peers[1].api
         for peer in cluster.peers:
@@ -109,6 +111,7 @@ def a_full_server_is_foreseen_and_shown_in_every_view(bench):
 def an_import_warns_of_a_weaker_placement_while_it_runs(bench):
     share = source(bench, 'share', 24 * MIB)
     settings = {'INGESTD_CLUSTER_SHARD_SIZE': '4MiB', **import_settings(bench, 'http://127.0.0.1:1', f'file://{share}/')}
+    settings |= ACCEPT_WEAKER
     sizes = [4 * MIB, 256 * MIB, 256 * MIB]
     with Servers(bench, peers=3, disks=2, erasure='2+1', capacities=sizes, environment=settings) as cluster:
         client = Importer(bench, cluster.peers[1])
@@ -125,7 +128,7 @@ def an_import_warns_of_a_weaker_placement_while_it_runs(bench):
 def a_growing_shard_leaves_a_disk_that_is_too_small(bench):
     """The length of a pipe is unknown, so its shard begins with a small reservation."""
     sizes = [7 * MIB, 256 * MIB, 256 * MIB]
-    with Servers(bench, peers=3, disks=2, erasure='2+1', capacities=sizes) as cluster:
+    with Servers(bench, peers=3, disks=2, erasure='2+1', capacities=sizes, environment=ACCEPT_WEAKER) as cluster:
         expect_newest_version(cluster.peers[1])
         client = Client(bench, cluster.peers[1].api)
         path = source(bench, 'piped', 30 * MIB) / 'data'

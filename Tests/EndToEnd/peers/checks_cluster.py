@@ -122,7 +122,8 @@ def a_coordinator_without_room_passes_the_shards_on(bench):
 @mark('full')
 def copies_avoid_one_zone_while_another_has_room(bench):
     zones, capacities = ['a', 'a', 'b'], ['1GiB', '1GiB', 32 * MIB]
-    with Cluster(bench, zones=zones, capacities=capacities) as cluster:
+    settings = {'INGESTD_CLUSTER_REFUSE_WEAKER_PLACEMENT': 'false'}
+    with Cluster(bench, zones=zones, capacities=capacities, environment=settings) as cluster:
         apart = cluster.peers[2]
         told = [apart.storages()[peer]['zone'] for peer in cluster.ids]
         expect(told == zones, 'the zones are listed as %s', told)
@@ -131,7 +132,7 @@ def copies_avoid_one_zone_while_another_has_room(bench):
         early = expect_copies(cluster, 2)
         for shard, peers in early.items():
             expect(apart.id in peers, 'shard %s is on %s, which are one zone', shard, peers)
-        # A zone that is full is no reason to refuse.
+        # With that setting, a full zone is no reason to refuse.
         files = dataset('more than the zone holds', 14 * MIB, 14 * MIB)
         root = cluster.add(files, **copies(2))
         cluster.expect_agreement()
