@@ -48,7 +48,7 @@ struct DiskSeamTests {
             "CShims/include/CShims.h: int cshims_link_unnamed(int descriptor, const char *path);",
         ],
         "not a file operation": [
-            "ErasureCoding/ISALibrary.swift: guard let address = dlsym(handle, name) else { throw loaderError() }",
+            "ErasureCoding/FieldArithmetic.swift: guard let address = dlsym(handle, name) else { throw LoaderError() }",
             "SystemCodecs/StreamDecoder.swift: guard let handle, let address = dlsym(handle, name) else {",
             "Zstandard/ZstdLibrary.swift: guard let address = dlsym(handle, name) else { throw loaderError() }",
             "IngestServer/Content/KuboContentRoutes.swift: try await listing.write(to: $0, opening: open)",
