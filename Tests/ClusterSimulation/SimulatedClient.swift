@@ -226,13 +226,12 @@ final class SimulatedClient {
 extension PinChange {
     init(setting redundancy: Redundancy) {
         self.init()
-        switch redundancy {
-        case .replicas(let min, let max):
-            replicationMin = min
-            replicationMax = max
-        case .erasure(let scheme, let minimum):
+        if case .erasure(let scheme, let minimum) = redundancy {
             erasure = scheme
             minimumFragments = minimum
+        } else {
+            replicationMin = redundancy.minimumFactor
+            replicationMax = redundancy.maximumFactor
         }
     }
 }
