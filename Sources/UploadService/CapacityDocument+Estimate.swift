@@ -12,10 +12,12 @@ extension CapacityDocument {
         outlook.settle()
         let estimate = Estimate(outlook, policy: policy, shardByteCount: shardByteCount)
         let usable = estimate.usable(on: outlook.disks)
-        let accepted = usable.tiers.prefix {
-            !refusesWeaker || !$0.tolerance.losesDomain(of: usable.tiers[0].tolerance)
-        }
+        let expected = refusesWeaker ? estimate.demand.expectedTolerance(on: outlook.disks) : nil
+        let accepted = usable.tiers.prefix { expected.map($0.tolerance.losesDomain) != true }
         var tiers = Self.tiers(of: accepted, hasDisks: outlook.hasDisks)
+        if let ceiling = estimate.ceiling(on: outlook.disks) {
+            tiers = Self.tiers(tiers, limitedTo: ceiling, hasDisks: outlook.hasDisks)
+        }
         if outlook.peerWithoutSpool != nil {
             tiers = tiers.prefix(1).map { Tier(bytes: 0, toleratedFailures: $0.toleratedFailures) }
         }
@@ -34,8 +36,10 @@ extension CapacityDocument {
         for index in empty.indices {
             (empty[index].usedByteCount, empty[index].reservedByteCount) = (0, 0)
         }
-        bytesIfEmpty = max(
-            protectedBytes, UsableCapacity(for: estimate.demand, on: empty).protectedByteCount)
+        let byteCountIfEmpty = min(
+            UsableCapacity(for: estimate.demand, on: empty).protectedByteCount,
+            estimate.ceiling(on: empty)?.byteCount ?? .max)
+        bytesIfEmpty = max(protectedBytes, byteCountIfEmpty)
         if outlook.hasData { addMoves(estimate) }
     }
 
@@ -50,6 +54,21 @@ extension CapacityDocument {
             tiers.append(Tier(bytes: earlier + tier.byteCount, toleratedFailures: tolerated))
         }
         return tiers
+    }
+
+    /// Moves what fits only because of a failure into a tier of its own.
+    private static func tiers(
+        _ tiers: [Tier], limitedTo ceiling: UsableCapacity.Tier, hasDisks: Bool
+    ) -> [Tier] {
+        guard let first = tiers.first, first.bytes > ceiling.byteCount else { return tiers }
+        let tolerated =
+            ceiling.byteCount > 0
+            ? first.toleratedFailures : ToleratedFailures(ceiling.tolerance, hasDisks: hasDisks)
+        let excess = first.bytes - ceiling.byteCount
+        return [
+            Tier(bytes: ceiling.byteCount, toleratedFailures: tolerated),
+            Tier(bytes: excess, toleratedFailures: first.toleratedFailures),
+        ] + tiers.dropFirst()
     }
 
     private mutating func nameLimit(of usable: UsableCapacity, _ estimate: Estimate) {
@@ -79,7 +98,9 @@ extension CapacityDocument {
             for (disk, after) in zip(outlook.disks, rebalanced) where disk.state == .up {
                 found.rebalanceBytes += max(0, disk.usedByteCount - after.usedByteCount)
             }
-            let freed = estimate.usable(on: rebalanced).protectedByteCount
+            let freed = min(
+                estimate.usable(on: rebalanced).protectedByteCount,
+                estimate.ceiling(on: rebalanced)?.byteCount ?? .max)
             if freed > protectedBytes + bytesIfEmpty / 50, outlook.peerWithoutSpool == nil {
                 bytesAfterRebalance = freed
             }
@@ -133,6 +154,17 @@ private struct Estimate {
         return UsableCapacity(for: demand, on: limited)
     }
 
+    /// The least that would fit without some of the failures that have lowered the best protection.
+    ///
+    /// Weaker shards need less space, or avoid a small server. But they must regain their protection
+    /// after the outage, so a failure must not raise the figure.
+    func ceiling(on disks: [PeerCapacity]) -> UsableCapacity.Tier? {
+        let earlier = outlook.undoingFailures(of: disks)
+        guard !earlier.isEmpty, let present = demand.bestTolerance(on: disks) else { return nil }
+        return earlier.compactMap { usable(on: $0).tiers.first }
+            .filter { !present.covers($0.tolerance) }.min { $0.byteCount < $1.byteCount }
+    }
+
     func lacksInodes(_ disk: PeerCapacity) -> Bool {
         disk.state == .up
             && (outlook.freeInodeCounts[disk.peer] == 0
@@ -158,9 +190,10 @@ extension ToleratedFailures {
 
 extension RedundancyDocument {
     package init(_ redundancy: Redundancy) {
-        switch redundancy {
-        case .replicas(let low, let high): self.init(replicasMin: low, replicasMax: high)
-        case .erasure(let scheme, _): self.init(erasure: scheme.description)
+        if let scheme = redundancy.scheme {
+            self.init(erasure: scheme.description)
+        } else {
+            self.init(replicasMin: redundancy.minimumFactor, replicasMax: redundancy.maximumFactor)
         }
     }
 }

@@ -49,6 +49,7 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
 
     package let redundancy: RedundancyDocument
     /// The best protection comes first, even if nothing fits with it. Empty if too few disks are up.
+    /// During an outage, the second can have the same protection: it fits only because of the outage.
     package let tiers: [Tier]
     /// The first tier in a sentence.
     package let message: String
@@ -116,6 +117,7 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
         guard tiers.count > 1, byteCount > protectedBytes else { return nil }
         var (last, total) = (tiers[0], 0)
         for tier in tiers where total < byteCount { (last, total) = (tier, total + tier.bytes) }
+        guard last.toleratedFailures != tiers[0].toleratedFailures else { return nil }
         let part = protectedBytes > 0 ? "only \(ByteCountText.text(protectedBytes))" : "none"
         return "\(part) of these \(ByteCountText.text(byteCount)) can survive "
             + "\(tiers[0].toleratedFailures.phrase), for lack of space; the version may survive "

@@ -47,16 +47,19 @@ package struct PeerDocument: Equatable, Sendable, Codable {
         package var disks: Int?
         /// How many of them have a fault; absent if none has.
         package var failedDisks: Int?
+        /// The unused capacity of those, which is not free; absent if none has a fault.
+        package var unavailableBytes: UInt64?
 
         /// What new shards could take.
         package var freeBytes: UInt64 {
-            let taken = usedBytes &+ reservedBytes
+            let taken = usedBytes &+ reservedBytes &+ (unavailableBytes ?? 0)
             return capacityBytes > taken ? capacityBytes - taken : 0
         }
 
         private enum CodingKeys: String, CodingKey {
             case zone, host, state, disks
             case failedDisks = "failed_disks"
+            case unavailableBytes = "unavailable_bytes"
             case isSpare = "spare"
             case capacityBytes = "capacity_bytes"
             case usedBytes = "used_bytes"

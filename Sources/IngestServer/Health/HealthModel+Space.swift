@@ -36,6 +36,20 @@ extension HealthModel {
         return issues
     }
 
+    /// An outage distorts the estimate, and is no time to move files.
+    var balanceNotes: [String] {
+        if observed.isRebalancing {
+            return ["rebalancing is enabled; `ingest-cli rebalance` shows what is left to move"]
+        }
+        guard observed.offlineHolders.isEmpty, let capacity = observed.capacity,
+            let rebalanced = capacity.bytesAfterRebalance
+        else { return [] }
+        return [
+            "a rebalance would raise what fits from \(ByteCountText.text(capacity.protectedBytes)) "
+                + "to \(ByteCountText.text(rebalanced)); preview it with `ingest-cli rebalance`"
+        ]
+    }
+
     /// The remedy for under-replicated shards if a lack of space may be what stops their repair.
     var repairSpaceRemedy: String? {
         let unreadable = observed.offlineHolders

@@ -194,11 +194,6 @@ struct HealthModel {
         ]
     }
 
-    private var balanceNotes: [String] {
-        observed.isRebalancing
-            ? ["rebalancing is enabled; `ingest-cli rebalance` shows what is left to move"] : []
-    }
-
     private var maintenanceNotes: [String] {
         observed.members.compactMap { member in
             member.maintenanceEnd.map {

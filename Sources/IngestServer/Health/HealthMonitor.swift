@@ -6,6 +6,7 @@ import PeerRuntime
 import Pinset
 import ReplicatedLog
 import ShardPlanner
+import UploadService
 
 /// Collects observations for the health model on demand. Probes run concurrently and time out,
 /// so every method returns promptly without quorum.
@@ -18,8 +19,7 @@ struct HealthMonitor: Sendable {
     private let driver: any ReplicatedState
     private let liveness: LivenessMonitor
     private let clock: LocalClock
-    private let defaultReplicas: Int
-    private let defaultErasure: ErasureParameters?
+    private let defaults: DefaultRedundancy
     private let shardByteCount: Int
     private let refusesWeakerPlacement: Bool
     private let requiresUniqueNames: Bool
@@ -32,7 +32,7 @@ struct HealthMonitor: Sendable {
 
     init(
         localID: PeerID, driver: any ReplicatedState, liveness: LivenessMonitor, clock: LocalClock,
-        isClustered: Bool, defaultReplicas: Int, defaultErasure: ErasureParameters?,
+        isClustered: Bool, defaults: DefaultRedundancy,
         shardByteCount: Int, refusesWeakerPlacement: Bool, etcd: EtcdProbes,
         requiresUniqueNames: Bool, tokenFileFailure: @escaping @Sendable () -> String?,
         repairProgress: @escaping @Sendable () -> RepairProgress
@@ -42,8 +42,7 @@ struct HealthMonitor: Sendable {
         self.driver = driver
         self.liveness = liveness
         self.clock = clock
-        self.defaultReplicas = defaultReplicas
-        self.defaultErasure = defaultErasure
+        self.defaults = defaults
         self.shardByteCount = shardByteCount
         self.refusesWeakerPlacement = refusesWeakerPlacement
         self.requiresUniqueNames = requiresUniqueNames
@@ -108,9 +107,10 @@ struct HealthMonitor: Sendable {
         let isShort =
             observed.roots.shards.misplaced > 0
             || observed.holders.contains { HealthModel.isNearlyFull($0) || $0.isDraining }
+        let mayMove = isShort || CapacityOutlook.isUneven(observed.holders)
         observed.observeCapacity(
-            try await driver.read { CapacityOutlook($0, withData: isShort) },
-            for: try defaultPolicy(),
+            try await driver.read { CapacityOutlook($0, withData: mayMove) },
+            for: try await defaultPolicy(),
             shardByteCount: shardByteCount,
             refusesWeaker: refusesWeakerPlacement && observed.clusterVersion >= 8)
         if isShort || observed.placementFailure != nil {
@@ -202,18 +202,12 @@ struct HealthMonitor: Sendable {
     }
 
     /// The policy of uploads to this peer that specify none.
-    func defaultPolicy() throws -> AllocationPolicy { try AllocationPolicy(defaultRedundancy()) }
-
-    private func defaultRedundancy() throws -> Redundancy {
-        guard let code = defaultErasure else {
-            return .replicas(min: defaultReplicas, max: defaultReplicas)
-        }
-        let scheme = try ErasureScheme(dataCount: code.dataCount, parityCount: code.parityCount)
-        return .erasure(scheme, minimumFragments: code.minimum ?? scheme.fragmentCount)
+    func defaultPolicy() async throws -> AllocationPolicy {
+        try await driver.read { [defaults] in try defaults.policy(in: $0) }
     }
 
     private func observeState() async throws -> HealthObservations {
-        let policy = try defaultPolicy()
+        let policy = try await defaultPolicy()
         let (lag, jump) = (clock.lagMilliseconds, clock.recentJumpMilliseconds)
         return try await driver.read { [id = localID] state in
             var observed = HealthObservations(observer: id, in: state)

@@ -24,8 +24,11 @@ extension PeerDocument {
         }
         let holders = state.holders(of: member.peer)
         if holders.map(\.peer) != [member.peer] { storage?.disks = holders.count }
-        let failed = holders.count { $0.disk?.fault != nil }
-        if failed > 0 { storage?.failedDisks = failed }
+        let failed = holders.filter { $0.disk?.fault != nil }
+        guard !failed.isEmpty else { return }
+        storage?.failedDisks = failed.count
+        storage?.unavailableBytes = UInt64(
+            clamping: failed.reduce(Int128(0)) { $0 + Int128($1.freeByteCount) })
     }
 
     /// HOST:PORT as ipfs-cluster's clients read it.

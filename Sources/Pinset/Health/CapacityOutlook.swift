@@ -41,6 +41,8 @@ package struct CapacityOutlook: Sendable {
     private(set) var removed: Set<PeerID> = []
     /// The disks that have failed on a running server. Their drain is a repair.
     let failed: Set<PeerID>
+    /// The failed disks whose successors are in use.
+    private let replaced: Set<PeerID>
     /// The files on removed disks that belong to no group.
     var displacedByteCount = 0
 
@@ -54,6 +56,7 @@ package struct CapacityOutlook: Sendable {
         leaving = Set(state.drainingHolders)
         failed = Set(
             state.holders.filter { !$0.isUp && state.peers[$0.owner]?.isUp == true }.map(\.peer))
+        replaced = Set(state.holders.filter(\.isReplaced).map(\.peer))
         for record in state.members + state.holders {
             names[record.peer] = record.name.isEmpty ? record.peer.description : record.name
         }
@@ -103,6 +106,25 @@ package struct CapacityOutlook: Sendable {
             displacedByteCount.addClamping(
                 max(0, disk.usedByteCount - movableOnDisk[disk.peer, default: 0]))
         }
+    }
+
+    /// The same disks without the most recent failure, without the two most recent ones, and so on.
+    package func undoingFailures(of disks: [PeerCapacity]) -> [[PeerCapacity]] {
+        var failures: [UInt64: [Int]] = [:]
+        for (index, disk) in disks.enumerated() where !replaced.contains(disk.peer) {
+            if case .down(let since) = disk.state { failures[since, default: []].append(index) }
+        }
+        var restored = disks
+        return failures.sorted { $0.key > $1.key }.map { failure in
+            for index in failure.value { restored[index].state = .up }
+            return restored
+        }
+    }
+
+    /// Whether some working holders are so much fuller than others that a rebalance may move files.
+    package static func isUneven(_ holders: [PeerRecord]) -> Bool {
+        let fills = holders.filter { $0.isReliable && $0.capacityByteCount > 0 }.map(\.fill)
+        return (fills.max() ?? 0) - (fills.min() ?? 0) > PinsetState.balanceTolerance
     }
 
     /// The disks after a rebalance, each as full as that may leave it.

@@ -14,6 +14,10 @@ package struct DiskFailure: Equatable, Sendable {
         case starting
     }
 
+    /// The owner uses another disk at its path, and has found this one at no other path. Daemons
+    /// compare the text, so it must not change.
+    package static let replaced = DiskFailure(.foreign, detail: "a new disk has replaced it")
+
     package var kind: Kind
     package var detail: String
 

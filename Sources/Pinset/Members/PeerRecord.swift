@@ -80,6 +80,9 @@ package struct PeerRecord: Equatable, Sendable {
 
     package var isMember: Bool { disk == nil }
 
+    /// Whether another disk has taken its place. Its owner removes it once it is rebuilt.
+    package var isReplaced: Bool { disk?.fault == .replaced }
+
     /// The daemon that serves this record's files.
     package var owner: PeerID { disk?.owner ?? peer }
 

@@ -68,7 +68,8 @@ export function space(storage) {
   const { capacity_bytes: capacity, used_bytes: used, reserved_bytes: reserved, headroom_bytes: headroom = 0 } = storage;
   const share = capacity > 0 ? (used + reserved) / capacity : 1;
   const level = share > NEARLY_FULL ? "full" : share > FILLING ? "filling" : "";
-  return { capacity, used, reserved, headroom, share, level, free: Math.max(0, capacity - used - reserved) };
+  const free = Math.max(0, capacity - used - reserved - (storage.unavailable_bytes ?? 0));
+  return { capacity, used, reserved, headroom, share, level, free };
 }
 
 /** The free space on those disks of a peer that are up. */

@@ -27,12 +27,13 @@ struct ServerTable {
         guard let storage = peer.storage else { return [name, name, "", "unknown", "", "", ""] }
         let diskCount = storage.disks ?? 1
         let capacity = Int(clamping: storage.capacityBytes)
+        let taken = min(capacity, Int(clamping: storage.usedBytes &+ storage.reservedBytes))
         return [
             peers.shareServers ? storage.host ?? name : name, name, storage.zone ?? "",
             peer.shownState + (peer.maintenanceUntil == nil ? "" : ", maintenance"),
             storage.failedDisks.map { "\(diskCount - $0) of \(diskCount)" } ?? "\(diskCount)",
             ByteCountText.text(capacity),
-            UseBar.text(used: capacity - Int(clamping: storage.freeBytes), of: capacity),
+            UseBar.text(used: taken, of: capacity),
         ]
     }
 }

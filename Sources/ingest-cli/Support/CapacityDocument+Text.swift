@@ -19,7 +19,10 @@ extension CapacityDocument {
     func weakerSentences(refusal: String) -> [String] {
         // The last few shards of a full cluster can each have their own tolerance.
         var texts = tiers.dropFirst().filter { $0.bytes > totalBytes / 100 }.map {
-            "A further \(ByteCountText.text($0.bytes)) would survive \($0.toleratedFailures.phrase(insteadOf: tiers[0].toleratedFailures))."
+            let (size, best) = (ByteCountText.text($0.bytes), tiers[0].toleratedFailures)
+            return $0.toleratedFailures == best
+                ? "A further \(size) fit now, but could not get their full protection after the outage."
+                : "A further \(size) would survive \($0.toleratedFailures.phrase(insteadOf: best))."
         }
         if let zoneAlternative {
             texts.append(
