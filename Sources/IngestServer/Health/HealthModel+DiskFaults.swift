@@ -77,6 +77,7 @@ extension HealthModel {
             case .readOnly: ("is read-only", "check its file system and remount it for writing")
             case .errors: ("returns I/O errors", "check the kernel log, the disk and its cabling")
             case .hung: ("does not respond", "check the kernel log, the disk and its controller")
+            case .foreign where fault == .replaced: ("has failed", "")
             case .foreign: ("holds another disk", "mount the right disk at that path")
             case .starting: ("\(disks.count == 1 ? "is" : "are") still being checked", "")
             }
@@ -86,7 +87,9 @@ extension HealthModel {
                 + (fault.detail.isEmpty ? "" : " (\(fault.detail))"),
             remedy: "wait; the peer uses a disk once it has compared its files with the state",
             peers: [peer], holders: disks)
-        if fault.kind != .starting {
+        if fault == .replaced {
+            (issue.remedy, issue.command) = nextStep(forReplaced: disks[0])
+        } else if fault.kind != .starting {
             (issue.remedy, issue.command) = nextStep(forFailed: disks[0], fix: fix)
         }
         return issue
@@ -96,27 +99,50 @@ extension HealthModel {
         remedy: String, command: String?
     ) {
         let name = argument(for: disk)
-        if observed.drained.contains(disk.peer) {
-            return ("it is drained; remove it with", "ingest-cli disks rm \(name)")
-        }
-        // A replacement at the same path has the same name.
-        let isReplaced = observed.attachedDisks.count { $0.name == disk.name } > 1
-        let start =
-            isReplaced
-            ? "another disk has taken its path; "
-            : "\(fix), and the peer uses it again automatically. If it is permanently lost, "
+        let start = "\(fix), and the peer uses it again automatically. If it is permanently lost, "
         guard !observed.irreplaceable.contains(disk.peer) else {
             return (start + Self.lossRemedy, nil)
         }
+        let replacement = "mount a new disk at its path and run `ingestd disks add` there"
+        if observed.drained.contains(disk.peer) {
+            let advice =
+                disk.isDraining
+                ? "it is drained; "
+                : "the other disks already have all its data; \(start)"
+            return (
+                advice + "\(replacement), or delete the path from storage.disks and run",
+                "ingest-cli disks rm \(name)"
+            )
+        }
         guard observed.canDrainOffline else {
             return (
-                start + "the other disks cannot hold its files, so add a disk on that server with",
+                start + "the other disks cannot hold its files, so mount a new disk at its path, "
+                    + "and on that server run",
                 "ingestd disks add --data DIR PATH"
             )
         }
         return (
-            start + "rebuild its files on the other disks with",
+            start + "\(replacement), or rebuild its files on the other disks with",
             "ingest-cli disks drain \(name) --wait 48h"
+        )
+    }
+
+    private func nextStep(forReplaced disk: PeerRecord) -> (remedy: String, command: String?) {
+        if observed.irreplaceable.contains(disk.peer) {
+            return (
+                "mount the old disk at another path and add it with `ingestd disks add`. If it is "
+                    + "permanently lost, " + Self.lossRemedy, nil
+            )
+        }
+        guard observed.canDrainOffline else {
+            return (
+                "the other disks cannot hold its files, so add a further disk on that server with",
+                "ingestd disks add --data DIR PATH"
+            )
+        }
+        return (
+            "wait; the peer removes the old disk once repair has restored the protection of its data",
+            nil
         )
     }
 

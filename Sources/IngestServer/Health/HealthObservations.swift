@@ -58,7 +58,7 @@ struct HealthObservations: Sendable {
     var canDrainOffline = true
     /// The offline members and disks with files that the online ones cannot rebuild.
     var irreplaceable: Set<PeerID> = []
-    /// The offline members and disks that are draining and can be removed.
+    /// The failed disks, and the offline members that are draining, that can be removed.
     var drained: Set<PeerID> = []
     var clusterVersion = ClusterVersion.newest
     var isReadOnly = false
@@ -156,7 +156,9 @@ extension HealthObservations {
             !state.roots(unreadableWithout: $0, offline: unreadable).isEmpty
         }
         drained = unreadable.filter { id in
-            state.peer(id).map { state.summary(of: $0).isDraining && state.isSpare(id) } == true
+            guard let record = state.peer(id) else { return false }
+            return (record.disk?.fault != nil || state.summary(of: record).isDraining)
+                && state.isSpare(id)
         }
     }
 }
