@@ -5,7 +5,7 @@ package enum ClusterVersion {
     /// The version of an empty state, and of peers that advertise none.
     package static let first = 1
     /// The highest version that this program supports.
-    package static let newest = 9
+    package static let newest = 10
 }
 
 extension Command {
@@ -13,6 +13,10 @@ extension Command {
     package var requiredVersion: Int {
         switch self {
         case .activateVersion(let version, _): max(2, version)
+        case .openUpload(_, let options) where options.needsVersion10: 10
+        case .lease(.open(_, let options, _)) where options.needsVersion10: 10
+        case .lease(.join(_, let options, _)) where options.needsVersion10: 10
+        case .updatePin(_, let change, _) where change.isAutomatic: 10
         case .forgetPeer(_, _, acceptingWeaker: true), .disk(.remove(_, _, acceptingWeaker: true)):
             9
         case .addToken(let token) where !token.readDatasets.isEmpty: 9
@@ -48,6 +52,12 @@ extension Command {
             2
         default: ClusterVersion.first
         }
+    }
+}
+
+extension UploadOptions {
+    var needsVersion10: Bool {
+        policy.redundancy.needsVersion10 || request?.deferred?.redundancy?.needsVersion10 == true
     }
 }
 

@@ -134,11 +134,31 @@ struct AllocationRound {
     }
 
     private func requiredCopies() -> Int {
+        if case .automatic = request.policy.redundancy { return requiredAutomaticCopies() }
         let withoutRoom = peers.indices.filter {
             if case .noRoom = verdicts[$0] { true } else { false }
         }
         let owners = Set((chosen + candidates + withoutRoom).map { peers[$0].owner })
         return request.policy.redundancy.requiredFileCount(allocated: max(1, owners.count))
+    }
+
+    /// Each failure domain that is missing or unavailable excuses one file. A full one excuses none.
+    private func requiredAutomaticCopies() -> Int {
+        var members: Set<Machine> = []
+        var available: Set<Machine> = []
+        for index in peers.indices {
+            switch verdicts[index] {
+            case .notAllowed, .draining: continue
+            case .down, .excluded: break
+            default: available.insert(domain(of: index))
+            }
+            members.insert(domain(of: index))
+        }
+        let redundancy = request.policy.redundancy
+        let unavailableCount = members.count - available.count
+        return max(
+            redundancy.requiredDomainCount,
+            min(redundancy.targetFileCount, members.count) - unavailableCount)
     }
 
     // MARK: - Picking

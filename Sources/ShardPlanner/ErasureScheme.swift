@@ -14,6 +14,12 @@ package struct ErasureScheme: Hashable, Sendable, CustomStringConvertible {
         parity = UInt8(parityCount)
     }
 
+    /// For the codes that the program itself names.
+    init(valid dataCount: UInt8, _ parityCount: UInt8) {
+        data = dataCount
+        parity = parityCount
+    }
+
     /// Parses "4+2", or "4 2", which is how an unescaped plus in a URL query is decoded.
     package init(parsing text: String) throws(AllocationPolicyError) {
         let parts = text.split(omittingEmptySubsequences: false) { $0 == "+" || $0 == " " }

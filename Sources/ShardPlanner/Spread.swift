@@ -86,9 +86,7 @@ package struct Spread: Sendable {
     package func narrowing(_ redundancy: Redundancy, toReach other: Redundancy) -> Redundancy {
         var result = redundancy
         while let scheme = result.scheme, !reaches(counted(other), with: result) {
-            result = Redundancy(
-                minimumFactor: result.minimumFactor, maximumFactor: result.maximumFactor,
-                scheme: scheme.narrower)
+            result = result.stored(as: scheme.narrower)
         }
         return result
     }

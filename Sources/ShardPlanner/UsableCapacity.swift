@@ -120,6 +120,17 @@ extension UsableCapacity.Demand {
         bestForm(on: disks, available(among: disks))?.tolerance
     }
 
+    /// The tolerance whose loss of a host or zone makes a placement weaker. For an automatic
+    /// redundancy, it does not rely on the small disks and servers that the choice ignores.
+    package func expectedTolerance(on disks: [PeerCapacity]) -> Tolerance? {
+        guard policy.redundancy.isAutomatic else { return bestTolerance(on: disks) }
+        let holders = disks.filter {
+            $0.state != .draining && $0.site.isAllowed(by: policy.userAllocations)
+        }.map { AutomaticChoice.Holder(site: $0.site, capacityByteCount: $0.capacityByteCount) }
+        let counted = Set(AutomaticChoice(among: holders, in: failureDomain).counted.sites)
+        return bestTolerance(on: disks.filter { counted.contains($0.site) })
+    }
+
     /// What a shard would survive instead of `bestTolerance` if it had to survive a zone; `nil` unless
     /// that is possible only at the cost of a host.
     package func zoneAlternative(on disks: [PeerCapacity]) -> Tolerance? {

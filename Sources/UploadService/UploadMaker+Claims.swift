@@ -193,7 +193,7 @@ extension PinsetState {
     func isDurable(_ root: RootRecord, for policy: AllocationPolicy) -> Bool {
         guard unusableShards(ofLayout: root.upload).isEmpty else { return false }
         let allowed = peerCount(of: holders(allowedBy: policy.userAllocations))
-        let required = policy.redundancy.isEverywhere ? allowed : policy.redundancy.requiredStrength
+        let required = policy.redundancy.isEverywhere ? allowed : policy.redundancy.awaitedStrength
         let offline = downPeers
         return shards(ofUpload: root.upload).allSatisfy {
             strength(of: $0, offline: offline) >= required

@@ -24,6 +24,9 @@ extension UploadMaker {
             // An add at version 2 would change the pin that another dataset has on the same root.
             try await peer.versions.require(version: 3, for: "adding with a restricted token")
         }
+        if pin.replication.isAutomatic {
+            try await peer.versions.require(version: 10, for: "automatic redundancy")
+        }
         if pin.compress == true { try await peer.versions.require(version: 4, for: "compression") }
         let options = try await refusing {
             try await peer.driver.read(.applied) { state in
@@ -56,10 +59,11 @@ extension UploadMaker {
     }
 
     func intent(of pin: PinParameters, by token: TokenRecord?) -> AddIntent {
-        AddIntent(
+        let setsBoth = pin.erasure != nil || pin.replication.isAutomatic
+        return AddIntent(
             isAdmin: token?.isAdmin ?? !owners.hasAccessControl,
-            setsReplicationMin: pin.replication.minimum != 0 || pin.erasure != nil,
-            setsReplicationMax: pin.replication.maximum != 0 || pin.erasure != nil)
+            setsReplicationMin: pin.replication.minimum != 0 || setsBoth,
+            setsReplicationMax: pin.replication.maximum != 0 || setsBoth)
     }
 
     private func options(
@@ -67,7 +71,7 @@ extension UploadMaker {
     ) throws -> UploadOptions {
         let pin = parameters.pin
         var options = UploadOptions(
-            name: pin.name, policy: try defaults.policy(for: pin),
+            name: pin.name, policy: try defaults.policy(for: pin, in: state),
             shardLimitByteCount: parameters.isSharded
                 ? pin.requestedShardByteLimit ?? defaultShardByteLimit : nil, coordinator: peer.id,
             metadata: PinMetadata(pin.metadata), origins: pin.origins)
@@ -94,8 +98,7 @@ extension UploadMaker {
         if var dataset = existing {
             options.name = dataset.name
             dataset.policy.redundancy = state.redundancy(of: dataset)
-            options.policy = try defaults.policy(
-                for: pin, continuing: dataset, holders: state.holders.map(\.site))
+            options.policy = try defaults.policy(for: pin, continuing: dataset, in: state)
             request.inheritsAllocations = !pin.setsAllocations
             if !request.setsShardLimit, let limit = dataset.policy.shardLimitByteCount {
                 options.shardLimitByteCount = limit == 0 ? nil : limit

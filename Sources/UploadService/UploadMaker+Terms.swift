@@ -65,8 +65,7 @@ extension UploadMaker {
         var options = own
         let pin = requested.pin
         let setsPolicy =
-            pin.erasure != nil || pin.replication.minimum != 0 || pin.replication.maximum != 0
-            || pin.setsAllocations
+            pin.erasure != nil || pin.replication != ReplicationFactors() || pin.setsAllocations
         // A policy that the cluster can no longer satisfy would block the group permanently.
         let isPossible =
             terms.policy.userAllocations.allSatisfy { state.peer($0) != nil }

@@ -34,7 +34,7 @@ struct BackgroundJobs {
                 peer: peer.id, driver: peer.driver, clock: peer.clock, versions: peer.versions,
                 recorder: peer.reconciler.recorder, revokedTokens: peer.revokedTokens,
                 interval: timers.housekeeping, gracePeriod: peer.settings.gracePeriod,
-                draftLease: configuration.uploadLease, log: log),
+                settlingPeriod: timers.settle, draftLease: configuration.uploadLease, log: log),
             AuditExpiry(
                 trail: peer.driver, retention: configuration.auditRetention,
                 interval: timers.housekeeping, log: log, deletionTime: peer.clock.deletionTime),

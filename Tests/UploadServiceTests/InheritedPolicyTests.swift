@@ -16,10 +16,15 @@ struct InheritedPolicyTests {
 
     private func policy(_ query: String, members: [PeerID]? = nil) throws -> AllocationPolicy {
         let pin = try PinParameters(parsing: QueryString.parse(query), now: .zero)
+        var state = PinsetState()
+        state.clusterVersion = ClusterVersion.newest
+        for (number, peer) in (members ?? peers).enumerated() {
+            let storage = StorageID(high: 0, low: UInt64(number))
+            _ = try state.joinPeer(
+                PeerJoin(peer: peer, name: "", storageID: storage, capacityByteCount: 1 << 30))
+        }
         return try DefaultRedundancy(replicaCount: 2)
-            .policy(
-                for: pin, continuing: dataset,
-                holders: (members ?? peers).map { Site(peer: $0, zone: nil, host: nil) })
+            .policy(for: pin, continuing: dataset, in: state)
     }
 
     @Test func aDatasetWithoutAPolicyHasTheDefault() throws {
@@ -32,6 +37,13 @@ struct InheritedPolicyTests {
         #expect(try policy("").redundancy == code)
         #expect(try policy("replication=3").redundancy == .replicas(min: 3, max: 3))
         #expect(try policy("erasure=2+1").erasure?.fragmentCount == 3)
+    }
+
+    @Test mutating func aRequestCanLeaveTheChoiceToTheClusterOrOptOut() throws {
+        dataset.policy.redundancy = .replicas(min: 3, max: 3)
+        let code = try ErasureScheme(parsing: "2+2")
+        #expect(try policy("replication=auto").redundancy == .automatic(.erasure(code)))
+        #expect(try policy("replication=1").redundancy == .singleReplica)
     }
 
     @Test mutating func onlyTheOmittedFactorIsInherited() throws {

@@ -1,4 +1,5 @@
 import IngestAPI
+import Pinset
 import ShardPlanner
 import Testing
 
@@ -19,7 +20,9 @@ struct RedundancyParameterTests {
     @Test(arguments: [
         "erasure=4", "erasure=4+0", "erasure=1+2", "erasure=30+3", "erasure=4++2", "erasure=a+b",
         "erasure=4+2&erasure-min=4", "erasure=4+2&erasure-min=7", "erasure-min=5",
-        "erasure=4+2&replication=2", "base-owner=a", "content-size=1", "format=car&file-count=-1",
+        "erasure=4+2&replication=2", "erasure=4+2&replication=auto",
+        "replication=auto&replication-min=2", "replication=automatic", "base-owner=a",
+        "content-size=1", "format=car&file-count=-1",
     ])
     func invalidParametersAreRejected(query: String) {
         #expect(throws: ParameterError.self) { try parse(query) }
@@ -35,7 +38,7 @@ struct RedundancyParameterTests {
                 try ErasureScheme(parsing: "4+2"), minimumFragments: 5),
         ]
         for (query, redundancy) in expected {
-            let policy = try defaults.policy(for: parse(query).pin)
+            let policy = try defaults.policy(for: parse(query).pin, in: PinsetState())
             #expect(policy.redundancy == redundancy)
         }
     }

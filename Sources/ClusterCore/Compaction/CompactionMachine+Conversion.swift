@@ -81,7 +81,9 @@ extension CompactionMachine {
     func limitingReplicas(of policy: AllocationPolicy, in round: Round, _ state: PinsetState)
         -> AllocationPolicy
     {
-        guard state.clusterVersion >= 4, case .replicas(let low, let high) = policy.redundancy,
+        let low = policy.redundancy.awaitedStrength
+        let high = policy.replicationMax
+        guard state.clusterVersion >= 4, policy.erasure == nil,
             case let count = round.shards.map(state.placedStrength).reduce(low, max), count < high,
             !state.hasSpace(for: 2 * round.copiedByteCount, policy, high)
         else { return policy }

@@ -3,7 +3,7 @@ import Multiformats
 import PeerRuntime
 import Pinset
 
-/// Proposes the periodic commands: version activation, time correction, expiry and cleanup.
+/// Proposes the periodic commands: version activation, growth, time correction, expiry and cleanup.
 ///
 /// The state never reads a clock, so a peer has to propose these. The first peer that is up does
 /// so for the cluster.
@@ -22,6 +22,7 @@ package struct Housekeeper: BackgroundWorker {
     private let revokedTokens: RevokedTokens
     private let interval: Duration
     private let gracePeriod: Duration
+    private let settlingPeriod: Duration
     /// How long a temporary draft may be idle.
     private let draftLease: Duration
     private let log: Logger
@@ -29,7 +30,7 @@ package struct Housekeeper: BackgroundWorker {
     package init(
         peer: PeerID, driver: any ReplicatedState, clock: ClusterClock, versions: VersionGate,
         recorder: RootRecorder, revokedTokens: RevokedTokens, interval: Duration,
-        gracePeriod: Duration, draftLease: Duration, log: Logger
+        gracePeriod: Duration, settlingPeriod: Duration, draftLease: Duration, log: Logger
     ) {
         self.peer = peer
         self.driver = driver
@@ -39,6 +40,7 @@ package struct Housekeeper: BackgroundWorker {
         self.revokedTokens = revokedTokens
         self.interval = interval
         self.gracePeriod = gracePeriod
+        self.settlingPeriod = settlingPeriod
         self.draftLease = draftLease
         self.log = log
     }
@@ -47,10 +49,12 @@ package struct Housekeeper: BackgroundWorker {
         let (leases, start) = (
             MachineCell(LeaseTracker(gracePeriod: gracePeriod)), ContinuousClock.now
         )
+        let growth = MachineCell(GrowthTracker(settlingPeriod: settlingPeriod))
         while true {
             try await monitor.attempt("housekeeping failed; retrying", log: log) {
                 try await runOnce()
                 try await expireUploads(leases, at: start.duration(to: .now))
+                try await adaptRedundancy(growth, at: start.duration(to: .now))
             }
             try await Task.sleep(for: interval)
         }
@@ -82,6 +86,21 @@ package struct Housekeeper: BackgroundWorker {
         for command in commands {
             try await driver.performUnlessEnded(command)
             log.notice("the lease of a waiting upload has expired")
+        }
+    }
+
+    private func adaptRedundancy(_ growth: MachineCell<GrowthTracker>, at now: Duration)
+        async throws
+    {
+        while true {
+            let command = try await growth.step(on: driver) { [peer] tracker, state in
+                let due = tracker.adaptation(in: state, at: now)
+                return state.firstPeerUp == peer ? due : nil
+            }
+            guard let command else { return }
+            try await driver.perform(command)
+            monitor.recordSuccess()
+            log.notice("automatic policies have been raised for the present disks and servers")
         }
     }
 

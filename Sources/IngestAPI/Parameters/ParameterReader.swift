@@ -49,6 +49,11 @@ struct ParameterReader {
         return value
     }
 
+    /// Takes a parameter only if it has this value.
+    mutating func take(_ name: String, ifValueIs value: String) -> Bool {
+        items.contains(QueryItem(name: name, value: value)) && take(name) != nil
+    }
+
     /// What Go's `strconv.ParseBool` takes.
     mutating func flag(_ name: String) throws(ParameterError) -> Bool? {
         guard let item = take(name) else { return nil }

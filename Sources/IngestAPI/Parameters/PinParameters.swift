@@ -83,6 +83,7 @@ package struct PinParameters: Equatable, Sendable {
             if !isDefault { items.append(QueryItem(name: name, value: value)) }
         }
         add("name", name, unless: name.isEmpty)
+        add("replication", ReplicationFactors.automaticValue, unless: !replication.isAutomatic)
         add("replication-min", "\(replication.minimum)", unless: replication.minimum == 0)
         add("replication-max", "\(replication.maximum)", unless: replication.maximum == 0)
         items += erasure?.queryItems ?? []
@@ -189,7 +190,11 @@ package struct PinParameters: Equatable, Sendable {
 package struct ReplicationFactors: Equatable, Sendable {
     package static let everywhere = -1
     package static let maximum = 1000
+    /// The value of `replication` that leaves the choice to the cluster.
+    package static let automaticValue = "auto"
 
+    /// The cluster chooses again, even for a dataset that has a redundancy. Both factors are then 0.
+    package var isAutomatic = false
     package var minimum = 0
     package var maximum = 0
 
@@ -212,12 +217,17 @@ package struct ReplicationFactors: Equatable, Sendable {
 
     init(_ reader: inout ParameterReader) throws(ParameterError) {
         let range = Self.everywhere...Self.maximum
+        let isAutomatic = reader.take("replication", ifValueIs: Self.automaticValue)
         let both = try reader.number("replication", in: range)
         let minimum = try reader.number("replication-min", in: range)
         let maximum = try reader.number("replication-max", in: range)
         try self.init(minimum: both ?? minimum ?? 0, maximum: both ?? maximum ?? 0)
+        guard !isAutomatic || self == ReplicationFactors() else {
+            throw .contradiction(
+                "replication=auto", "a replication factor", advice: "specify only one of them")
+        }
+        self.isAutomatic = isAutomatic
     }
-
 }
 
 private func isControl(_ byte: UInt8) -> Bool {

@@ -36,13 +36,13 @@ package final class APIService: Sendable {
             AccessControl(owners: owners, driver: driver, versions: peer.versions)
         }
         let slots = UploadSlots(limit: settings.maxUploads, activity: peer.uploadActivity)
+        let defaults = DefaultRedundancy(
+            replicaCount: settings.defaultReplicas, erasure: settings.defaultErasure)
         let maker = UploadMaker(
             peer: peer.commits, client: peer.client, reader: reader,
             editor: DatasetEditor(peer: peer.commits, reader: reader, drafts: drafts),
             owners: owners, names: NameRule(requiresUniqueNames: settings.requiresUniqueNames),
-            slabs: slabs,
-            defaults: DefaultRedundancy(
-                replicaCount: settings.defaultReplicas, erasure: settings.defaultErasure),
+            slabs: slabs, defaults: defaults,
             defaultShardByteLimit: settings.defaultShardByteLimit,
             compressesByDefault: settings.compressesByDefault,
             refusesWeakerPlacement: settings.refusesWeakerPlacement, log: log)
@@ -64,8 +64,8 @@ package final class APIService: Sendable {
         let startRepair: @Sendable () -> Void = { repairer?.expedite() }
         let monitor = HealthMonitor(
             localID: peer.id, driver: driver, liveness: peer.liveness, clock: peer.clock.local,
-            isClustered: peer.client != nil, defaultReplicas: settings.defaultReplicas,
-            defaultErasure: settings.defaultErasure, shardByteCount: settings.defaultShardByteLimit,
+            isClustered: peer.client != nil, defaults: defaults,
+            shardByteCount: settings.defaultShardByteLimit,
             refusesWeakerPlacement: settings.refusesWeakerPlacement, etcd: etcd,
             requiresUniqueNames: settings.requiresUniqueNames,
             tokenFileFailure: settings.tokenFileFailure,

@@ -7,7 +7,8 @@ import UploadService
 package struct APISettings: Sendable {
     package let maxUploads: Int
     package let uploadLease: Duration
-    package let defaultReplicas: Int
+    /// `nil` for an automatic redundancy.
+    package let defaultReplicas: Int?
     /// Takes precedence over `defaultReplicas`.
     package var defaultErasure: ErasureParameters?
     package var defaultShardByteLimit = PinParameters.defaultShardByteLimit
@@ -39,7 +40,7 @@ package struct APISettings: Sendable {
     /// Takes the caller's token and the authority that it used. `nil` without an S3 listener.
     package var s3Credentials: (@Sendable (TokenRecord?, String) -> S3CredentialsDocument)?
 
-    package init(maxUploads: Int, uploadLease: Duration, defaultReplicas: Int) {
+    package init(maxUploads: Int, uploadLease: Duration, defaultReplicas: Int?) {
         self.maxUploads = maxUploads
         self.uploadLease = uploadLease
         self.defaultReplicas = defaultReplicas

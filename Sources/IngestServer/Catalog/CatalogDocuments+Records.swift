@@ -3,6 +3,7 @@ import IngestAPI
 import Multiformats
 import Pinset
 import ShardPlanner
+import UploadService
 
 extension CatalogEntry {
     init(_ dataset: Dataset, in state: PinsetState, with assessor: inout RootAssessor) {
@@ -40,12 +41,7 @@ extension PinsetState {
 extension CatalogEntry.Policy {
     fileprivate init(_ policy: DatasetPolicy) {
         self.init()
-        switch policy.redundancy {
-        case .replicas(let minimum, let maximum):
-            redundancy = RedundancyDocument(replicasMin: minimum, replicasMax: maximum)
-        case .erasure(let scheme, _): redundancy = RedundancyDocument(erasure: scheme.description)
-        case nil: break
-        }
+        redundancy = policy.redundancy.map { RedundancyDocument($0) }
         shardSize = policy.shardLimitByteCount.map { UInt64(clamping: $0) }
         compress = policy.compresses
         metadata = policy.metadata.dictionary

@@ -24,6 +24,8 @@ extension PinParameters {
         if old.options.compresses, old.options.name.isEmpty { pin.compress = true }
         let redundancy: [String: String] =
             switch old.options.policy.redundancy {
+            case .automatic, .unprotected: [:]
+            case .singleReplica: ["replication": "1"]
             case .replicas(let low, let high):
                 ["replication-min": "\(low)", "replication-max": "\(high)"]
             case .erasure(let scheme, let minimum):

@@ -20,6 +20,7 @@ extension PinChange {
         }
         if pin.replication.minimum != 0 { replicationMin = pin.replication.minimum }
         if pin.replication.maximum != 0 { replicationMax = pin.replication.maximum }
+        isAutomatic = pin.replication.isAutomatic
         if let code = pin.erasure {
             erasure = try ErasureScheme(dataCount: code.dataCount, parityCount: code.parityCount)
             minimumFragments = code.minimum

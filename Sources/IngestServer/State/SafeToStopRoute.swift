@@ -23,7 +23,7 @@ struct SafeToStopRoute: Sendable {
         let offline = reachability.offline
         let activities = UploadActivities(HealthModel(reachability).disks)
         try await driver.awaitSpareUploads(of: stopped.subtracting(offline))
-        let policy = try monitor.defaultPolicy()
+        let policy = try await monitor.defaultPolicy()
         var result = try await driver.read {
             Self.effects(of: stopped, offline: offline, defaultPolicy: policy, activities, in: $0)
         }

@@ -129,7 +129,7 @@ struct PlanRoute {
         let best = UsableCapacity.Demand(
             policy, shardByteCount: 1, in: outlook.failureDomain, by: outlook.ranking
         )
-        .bestTolerance(on: outlook.disks)
+        .expectedTolerance(on: outlook.disks)
         var answer = PlanAnswer(shards: [])
         if sites.contains(where: { $0 != $1.owner }) { answer.disks = [] }
         if policy.erasure != nil { answer.erasure = forms.map { $0.scheme?.description } }

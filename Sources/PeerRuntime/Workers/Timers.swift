@@ -10,6 +10,8 @@ package struct Timers: Sendable {
     package var repairTakeover: Duration = .seconds(600)
     /// Between checks for expired pins and abandoned uploads.
     package var housekeeping: Duration = .seconds(15)
+    /// Without a change of members, before an automatic redundancy other than one replica is replaced.
+    package var settle: Duration = .seconds(3600)
     /// Between measurements of free disk space.
     package var capacity: Duration = .seconds(10)
     /// Between checks whether the log needs a snapshot or a trim.

@@ -47,6 +47,8 @@ struct Catalog: Sendable {
     private(set) var draftNames: [DatasetID: SortedSet<String>] = [:]
     /// The drafts that are not internal.
     private(set) var userDrafts = SortedSet<DraftID>()
+    /// How many claims and datasets have each automatic policy.
+    private(set) var automaticPolicies: [AllocationPolicy: Int] = [:]
 
     mutating func save(_ given: Claim) {
         let claim = given.succeeding(claims[given.id], at: changePosition)
@@ -55,6 +57,7 @@ struct Catalog: Sendable {
         claims[claim.id] = claim
         lastID = max(lastID, claim.id.rawValue)
         addToRoot(claim)
+        count(claim.options.policy, times: 1)
         if claim.isLive {
             liveByOwner[claim.owner ?? PinsetState.noOwner, default: SortedSet()].insert(key)
         } else {
@@ -80,6 +83,7 @@ struct Catalog: Sendable {
         guard let claim = claims.removeValue(forKey: id) else { return }
         let key = ClaimKey(claim)
         removeFromRoot(claim)
+        count(claim.options.policy, times: -1)
         liveByOwner.remove(key, under: claim.owner ?? PinsetState.noOwner)
         removed.remove(key)
         if let time = claim.deadline { deadlines.remove(Deadline(time: time, key: id)) }
@@ -102,6 +106,7 @@ struct Catalog: Sendable {
         lastID = max(lastID, dataset.id.rawValue)
         datasetsByName[dataset.name, default: SortedSet()].insert(dataset.id)
         datasetOrder.insert(key)
+        count(dataset.policy.allocationPolicy, times: 1)
         datasetsByOwner[key.owner, default: SortedSet()].insert(key)
         metadataByteCounts[key.owner, default: 0] += dataset.policy.metadata.byteCount
         if isEmpty(dataset.id) { setEmpty(dataset.id, true) }
@@ -117,6 +122,7 @@ struct Catalog: Sendable {
         let key = DatasetCursor(dataset)
         datasetsByName.remove(id, under: dataset.name)
         datasetOrder.remove(key)
+        count(dataset.policy.allocationPolicy, times: -1)
         datasetsByOwner.remove(key, under: key.owner)
         metadataByteCounts[key.owner, default: 0] -= dataset.policy.metadata.byteCount
         emptyDatasets.remove(id)
@@ -165,6 +171,12 @@ struct Catalog: Sendable {
         for case let key? in [liveVersions[id]?.first, removedVersions[id]?.first] {
             noteChange(of: key.id)
         }
+    }
+
+    private mutating func count(_ policy: AllocationPolicy?, times: Int) {
+        guard let policy, policy.redundancy.isAutomatic else { return }
+        let count = automaticPolicies[policy, default: 0] + times
+        automaticPolicies[policy] = count == 0 ? nil : count
     }
 
     private mutating func addToRoot(_ claim: Claim) {

@@ -63,12 +63,21 @@ package enum CatalogCommand: Equatable, Sendable {
     /// Refused if the command would give a dataset a name that another owner has. Needs cluster
     /// version 9.
     indirect case keepingNamesUnique(CatalogCommand)
+    /// Gives some outgrown automatic policies the current choice. All but single replicas need
+    /// `settled` to list the holders that are not draining. Needs cluster version 10.
+    case adaptRedundancy(settled: [PeerID])
 
     var requiredVersion: Int {
         switch self {
+        case .adaptRedundancy: 10
+        case .claimRoot(_, let options, _) where options.needsVersion10: 10
+        case .claimVersion(_, let options, _, _) where options.needsVersion10: 10
+        case .openAndReserve(_, let options, _) where options.needsVersion10: 10
+        case .updateClaims(_, let change, _) where change.isAutomatic: 10
+        case .changeDataset(_, let change) where change.pin.isAutomatic: 10
         case .claimRoot(_, let options, _), .openAndReserve(_, let options, _):
             max(options.compresses ? 4 : 3, options.request?.requiredVersion ?? 3)
-        case .keepingNamesUnique: 9
+        case .keepingNamesUnique(let inner): max(9, inner.requiredVersion)
         case .rotateToken(_, let successor, _) where !successor.readDatasets.isEmpty: 9
         case .redate, .mergeAttributes, .importing(.throttled): 6
         case .changeDataset(_, let change) where change.compresses != nil: 4
@@ -99,6 +108,7 @@ extension PinsetState {
         case .keepingNamesUnique(let inner):
             try checkNamesStayUnique(after: inner)
             return try perform(inner)
+        case .adaptRedundancy(let settled): adaptRedundancy(settled: settled)
         case .redate(let id, let paths, let cause): try redate(paths, of: id, at: cause)
         case .updateClaims(let ids, let change, let mayRemove):
             try update(try existingClaims(ids), change, mayRemove: mayRemove)

@@ -76,6 +76,11 @@ package struct DatasetPolicy: Equatable, Sendable {
     package var lockDuration: Int?
 
     package init() {}
+
+    /// The redundancy with the allocations; `nil` before the first write.
+    var allocationPolicy: AllocationPolicy? {
+        redundancy.map { AllocationPolicy.replicas(upTo: 1, on: []).with($0, on: allocations) }
+    }
 }
 
 /// The parts of a policy that `dataset set` specifies.

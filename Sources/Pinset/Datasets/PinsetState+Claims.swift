@@ -209,8 +209,8 @@ extension DatasetPolicy {
     /// The policy that continues an existing pin, for which it is unknown which options were given.
     package init(continuing options: UploadOptions) {
         self.init()
-        // A single replica was probably a default, which must be free to rise.
-        if options.policy.replicationMax != 1 { redundancy = options.policy.redundancy }
+        // A single replica that no user has chosen must be free to rise.
+        if options.policy.redundancy != .unprotected { redundancy = options.policy.redundancy }
         allocations = options.policy.userAllocations
         shardLimitByteCount = options.shardLimitByteCount
         if options.compresses { compresses = true }

@@ -24,7 +24,7 @@ extension PinsetState {
         let policy = try pin.policy(
             replacing: fallback.with(
                 dataset.policy.redundancy ?? fallback.redundancy, on: dataset.policy.allocations),
-            peerCount: peerCount(of: holders))
+            in: self)
         if pin.setsRedundancy || pin.allocations != nil { try checkIsSatisfiable(policy) }
         if pin.setsRedundancy { dataset.policy.redundancy = policy.redundancy }
         dataset.policy.allocations = policy.userAllocations

@@ -66,9 +66,9 @@ extension PinsetState {
 
     /// Whether an upload may complete with a reused shard that is below its redundancy.
     func mayStayDegraded(_ shard: ShardRecord, in id: UploadID) -> Bool {
-        guard let options = uploads[id]?.options, toleratesDegradedShards(options) else {
-            return false
-        }
+        guard let options = uploads[id]?.options,
+            toleratesDegradedShards(options) || options.policy.redundancy.isAutomatic
+        else { return false }
         return strength(of: shard) > 0 && shard.uses.contains { $0.upload != id }
     }
 

@@ -7,7 +7,9 @@ extension PinsetState {
     ///
     /// Before cluster version 4 a policy recorded only what a request had specified.
     package func redundancy(of dataset: Dataset) -> Redundancy? {
-        if let recorded = dataset.policy.redundancy { return recorded }
+        if let recorded = dataset.policy.redundancy {
+            return adapted(recorded, on: dataset.policy.allocations, isSettled: false)
+        }
         let newest =
             version(.latest, of: dataset.id)
             ?? version(.latest, of: dataset.id, in: .pinnedOrRemoved)
@@ -103,9 +105,10 @@ extension PinsetState {
         return draft
     }
 
-    /// The strength below which a shard is under-replicated.
+    /// The strength below which a write waits for the repair of a shard that it shares.
     func minimumStrength(_ redundancy: Redundancy) -> Int {
-        redundancy.healthyStrengths(peerCount: peerCount(of: holders)).lowerBound
+        if redundancy.isAutomatic { return redundancy.awaitedStrength }
+        return redundancy.healthyStrengths(peerCount: peerCount(of: holders)).lowerBound
     }
 }
 

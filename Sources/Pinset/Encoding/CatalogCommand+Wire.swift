@@ -44,6 +44,7 @@ extension CatalogCommand: WireValue {
                 [40.wire, id.wire, paths.map(WirePath.init).wire, cause?.wire ?? .null]
             case .mergeAttributes(let id, let change): [41.wire, id.wire, change.wire]
             case .keepingNamesUnique(let command): [50.wire, command.wire]
+            case .adaptRedundancy(let settled): [60.wire, settled.wire]
             }
         return .array(items)
     }
@@ -88,6 +89,7 @@ extension CatalogCommand: WireValue {
                 at: values.takeNullable())
         case 41: self = try .mergeAttributes(values.take(), values.take())
         case 50: self = try .keepingNamesUnique(values.take())
+        case 60: self = try .adaptRedundancy(settled: values.take())
         case 30:
             self = try .lockClaims(
                 values.take(), until: values.take(),

@@ -58,6 +58,7 @@ extension PinChange: WireValue {
         fields.put("max", optional: replicationMax)
         fields.put("erasure", optional: erasure)
         fields.put("minFragments", optional: minimumFragments)
+        fields.put("automatic", flag: isAutomatic)
         fields.put("allocations", optional: allocations)
         fields.put("expiry", optional: expiry)
         fields.put("origins", optional: origins)
@@ -73,6 +74,7 @@ extension PinChange: WireValue {
         replicationMax = try fields.takeOptional("max")
         erasure = try fields.takeOptional("erasure")
         minimumFragments = try fields.takeOptional("minFragments")
+        isAutomatic = try fields.takeOptional("automatic") ?? false
         allocations = try fields.takeOptional("allocations")
         expiry = try fields.takeOptional("expiry")
         origins = try fields.takeOptional("origins")

@@ -253,8 +253,8 @@ extension ShardRecord {
         var fields = FieldWriter()
         fields.put("shard", description)
         fields.put("copies", copies)
-        fields.put("min", replicationMin)
-        fields.put("max", replicationMax)
+        fields.put("min", redundancy.storedFactors.minimum)
+        fields.put("max", redundancy.storedFactors.maximum)
         fields.put("erasure", optional: redundancy.scheme)
         fields.put("codings", optional: codings.isEmpty ? nil : codings)
         fields.put("decision", decision)
@@ -264,7 +264,7 @@ extension ShardRecord {
     init(rowValue: CBOR) throws(WireError) {
         var fields = try FieldReader(rowValue, "shard row")
         let redundancy = Redundancy(
-            minimumFactor: try fields.take("min"), maximumFactor: try fields.take("max"),
+            storedFactors: (try fields.take("min"), try fields.take("max")),
             scheme: try fields.takeOptional("erasure"))
         do { try redundancy.validate() } catch { throw .badValue(what: "shard row") }
         self.init(

@@ -145,7 +145,8 @@ extension VerdictCounts: WireValue {
 
 extension AllocationPolicy: WireValue {
     var wire: CBOR {
-        var items = [replicationMin.wire, replicationMax.wire, userAllocations.wire]
+        let factors = redundancy.storedFactors
+        var items = [factors.minimum.wire, factors.maximum.wire, userAllocations.wire]
         if let erasure { items.append(erasure.wire) }
         return .array(items)
     }
@@ -161,13 +162,13 @@ extension AllocationPolicy: WireValue {
         try arguments.finish()
         do {
             try self.init(
-                Redundancy(minimumFactor: minimum, maximumFactor: maximum, scheme: scheme),
+                Redundancy(storedFactors: (minimum, maximum), scheme: scheme),
                 userAllocations: allowed)
         } catch {
             throw .badValue(what: "an allocation policy")
         }
         // The policy sorts its peers; a command has one form only.
-        guard userAllocations == allowed, replicationMax == maximum else {
+        guard userAllocations == allowed, redundancy.storedFactors.maximum == maximum else {
             throw .badValue(what: "an allocation policy")
         }
     }

@@ -33,8 +33,8 @@ struct PackedWriter {
 
     mutating func put(_ redundancy: Redundancy) {
         // The factors of a replica on every peer are -1.
-        put(redundancy.minimumFactor &+ 1)
-        put(redundancy.maximumFactor &+ 1)
+        put(redundancy.storedFactors.minimum &+ 1)
+        put(redundancy.storedFactors.maximum &+ 1)
         put(redundancy.scheme)
     }
 }
@@ -135,9 +135,7 @@ struct PackedReader {
     }
 
     mutating func redundancy() throws(WireError) -> Redundancy {
-        Redundancy(
-            minimumFactor: try number() &- 1, maximumFactor: try number() &- 1, scheme: try scheme()
-        )
+        Redundancy(storedFactors: (try number() &- 1, try number() &- 1), scheme: try scheme())
     }
 }
 

@@ -51,6 +51,8 @@ package struct PinChange: Equatable, Sendable {
     /// Without it, specifying a replication factor converts a coded pin to replicas.
     package var erasure: ErasureScheme?
     package var minimumFragments: Int?
+    /// Takes the current automatic choice, in place of factors or a code. Needs cluster version 10.
+    package var isAutomatic = false
     /// An empty list allows all peers.
     package var allocations: [PeerID]?
     package var expiry: Expiry?
@@ -74,12 +76,14 @@ package struct PinChange: Equatable, Sendable {
         if !mayReplace || intent == nil {
             factors = factors.stricter(than: current.policy.redundancy)
         }
-        switch factors {
-        case .replicas(let minimum, let maximum):
-            if intent?.setsReplicationMin != false { replicationMin = minimum }
-            if intent?.setsReplicationMax != false { replicationMax = maximum }
-        case .erasure(let scheme, let minimum):
+        let setsBoth = intent?.setsReplicationMin != false && intent?.setsReplicationMax != false
+        if factors.isAutomatic, setsBoth {
+            isAutomatic = true
+        } else if case .erasure(let scheme, let minimum) = factors {
             if intent?.setsRedundancy != false { (erasure, minimumFragments) = (scheme, minimum) }
+        } else {
+            if intent?.setsReplicationMin != false { replicationMin = factors.minimumFactor }
+            if intent?.setsReplicationMax != false { replicationMax = factors.maximumFactor }
         }
         expiry = UploadOptions.later(current.expireAt, options.expireAt).map { .at($0) } ?? .never
         guard mayReplace else { return }
@@ -91,6 +95,7 @@ package struct PinChange: Equatable, Sendable {
 
     package var setsRedundancy: Bool {
         replicationMin != nil || replicationMax != nil || erasure != nil || minimumFragments != nil
+            || isAutomatic
     }
 
     var setsMetadata: Bool { !metadata.entries.isEmpty || !removedMetadataKeys.isEmpty }
@@ -101,8 +106,7 @@ package struct PinChange: Equatable, Sendable {
         var options = current
         options.name = name ?? current.name
         options.origins = origins ?? current.origins
-        options.policy = try policy(
-            replacing: current.policy, peerCount: state.peerCount(of: state.holders))
+        options.policy = try policy(replacing: current.policy, in: state)
         options.metadata = try mergedMetadata(
             current.metadata, countsOwner: state.clusterVersion < 3)
         switch expiry {
@@ -113,8 +117,19 @@ package struct PinChange: Equatable, Sendable {
         return options
     }
 
-    /// An omitted factor moves only as far as the specified one forces it to.
+    /// The policy with the redundancy and the allocations that this change specifies.
     package func policy(
+        replacing current: AllocationPolicy, in state: PinsetState
+    ) throws(Refusal) -> AllocationPolicy {
+        let allowed = allocations ?? current.userAllocations
+        guard setsRedundancy else { return current.with(current.redundancy, on: allowed) }
+        if isAutomatic { return current.with(state.automaticRedundancy(on: allowed), on: allowed) }
+        let named = try policy(replacing: current, peerCount: state.peerCount(of: state.holders))
+        return named.with(state.chosenByUser(named.redundancy), on: allowed)
+    }
+
+    /// An omitted factor moves only as far as the specified one forces it to.
+    private func policy(
         replacing current: AllocationPolicy, peerCount: Int
     ) throws(Refusal) -> AllocationPolicy {
         let keepsForm = replicationMin == nil && replicationMax == nil
@@ -198,8 +213,9 @@ extension PinsetState {
     package func checkIsSatisfiable(_ policy: AllocationPolicy) throws(Refusal) {
         try checkHosts(for: policy)
         let count = holders(allowedBy: policy.userAllocations).count
-        guard policy.replicationMin <= count else {
-            throw .tooFewEligiblePeers(found: count, required: policy.replicationMin)
+        let required = min(policy.replicationMin, policy.redundancy.requiredStrength)
+        guard required <= count else {
+            throw .tooFewEligiblePeers(found: count, required: required)
         }
     }
 }

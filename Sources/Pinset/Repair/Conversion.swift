@@ -98,10 +98,15 @@ extension PinsetState {
     func encodingTargets(of shard: ShardRecord, as scheme: ErasureScheme) -> [PeerID]? {
         let allowed = peersAllowed(for: shard)
         let size = scheme.layout(shardByteCount: shard.description.fileByteCount).fileByteCount
+        let isGrowth = growsByEncoding(shard)
         let targets = holders.filter {
-            $0.isReliable && allowed?.contains($0.peer) != false && $0.freeByteCount >= size
+            $0.isReliable && allowed?.contains($0.peer) != false
+                && (isGrowth ? $0.growthByteCount : $0.freeByteCount) >= size
         }.map(\.peer)
-        return domainCount(of: targets) >= scheme.fragmentCount ? targets : nil
+        guard domainCount(of: targets) >= scheme.fragmentCount,
+            !isGrowth || preservesSpread(of: scheme, on: targets, for: shard)
+        else { return nil }
+        return targets
     }
 
     private typealias Plan = (step: Conversion.Step, peers: [PeerID])

@@ -270,10 +270,12 @@ extension PinsetState {
 
     private func canStore(_ file: ShardRecord) -> (PeerRecord) -> Bool {
         let (taken, isDrained) = (siblingDomains(of: file), isDrained(file))
+        let usableByteCount: KeyPath<PeerRecord, Int> =
+            growsByReplica(file)
+            ? \.growthByteCount : isDrained ? \.spareByteCount : \.freeByteCount
         return { [failureDomain] holder in
             guard holder.storesShards, holder.isReliable,
-                (isDrained ? holder.spareByteCount : holder.freeByteCount)
-                    >= file.description.fileByteCount
+                holder[keyPath: usableByteCount] >= file.description.fileByteCount
             else { return false }
             // Replacing a corrupt fragment adds none to a host that a changed label has crowded.
             if let copy = file.copy(on: holder.peer) { return !copy.isGood }

@@ -81,9 +81,14 @@ extension PinsetState {
         if case .encode(_, let fragmentByteCount) = request.kind { byteCount = fragmentByteCount }
         // Targets are holders, but as allocations a data directory would include its peer's disks.
         let targets = Set(options.policy.userAllocations)
+        var excluded = withDisks(targets).subtracting(targets)
+        if isGrowth(request.kind, of: shard) {
+            // Concurrent repairs were planned with the same free space.
+            excluded.formUnion(targets.filter { peers[$0]?.growthByteCount ?? 0 < byteCount })
+        }
         var reservation = try place(
-            id, number: 0, byteCount: max(1, byteCount), policy: options.policy,
-            excluding: withDisks(targets).subtracting(targets).sorted())
+            id, number: 0, byteCount: max(1, byteCount), with: options,
+            excluding: excluded.sorted())
         reservation.decision.cause = request.cause
         try checkSpread(of: shard, on: reservation.peers)
         insertUpload(id, options)
@@ -119,6 +124,14 @@ extension PinsetState {
     func existingShard(_ cid: CID) throws(Refusal) -> ShardRecord {
         guard let shard = shards[cid] else { throw .badArgument("shard \(cid) no longer exists") }
         return shard
+    }
+
+    private func isGrowth(_ kind: RepairRequest.Kind, of shard: ShardRecord) -> Bool {
+        switch kind {
+        case .copy: growsByReplica(shard)
+        case .move: false
+        case .encode: growsByEncoding(shard)
+        }
     }
 
     private func checkSpread(of file: ShardRecord, on targets: [PeerID]) throws(Refusal) {

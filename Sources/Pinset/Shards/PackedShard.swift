@@ -60,7 +60,7 @@ struct PackedShard: Sendable {
             }
             signature.sort()
             signature.append(scheme.dataCount)
-            signature.append(redundancy.minimumFactor)
+            signature.append(redundancy.storedFactors.minimum)
             return signature.count == scheme.fragmentCount + 2 ? signature : nil
         }
     }

@@ -13,7 +13,8 @@ extension PinsetState {
 
     /// Rejects an erasure code that has more fragments than there are eligible failure domains.
     package func checkHosts(for policy: AllocationPolicy) throws(Refusal) {
-        guard let required = policy.erasure?.fragmentCount else { return }
+        guard policy.erasure != nil else { return }
+        let required = policy.redundancy.requiredDomainCount
         let allowed = holders(allowedBy: policy.userAllocations).filter { !$0.isDraining }
         let found = domainCount(of: allowed.map(\.peer))
         guard found < required else { return }
@@ -26,9 +27,9 @@ extension PinsetState {
     ) throws(Refusal) -> Outcome {
         let options = try openRecord(id).options
         let reservation = try openReservation(id, number)
-        guard case .erasure(let scheme, let required) = options.policy.redundancy else {
-            throw .wrongPurpose(of: id)
-        }
+        guard let scheme = options.policy.erasure else { throw .wrongPurpose(of: id) }
+        let required = options.policy.redundancy.requiredFileCount(
+            allocated: reservation.peers.count)
         let cid = coded.shard.cid
         if case .repair(let repaired) = options.purpose {
             guard try existingShard(repaired).description == coded.shard else {

@@ -87,7 +87,7 @@ extension PinsetState {
         // The coordinator sees that the upload is still open.
         if let completion = sequel.completion { try? complete(with: completion) }
         if let spare = sequel.successor, let reservation, !isInUse(spare.id) {
-            insertUpload(spare.id, UploadOptions(spareLike: upload.options))
+            insertUpload(spare.id, spareOptions(following: upload.options))
             _ = reserve(reservation)
         }
         return outcome

@@ -14,19 +14,20 @@ extension PinsetState {
         }
         if case .repair = upload.options.purpose { throw .wrongPurpose(of: id) }
         return reserve(
-            try place(id, number: number, byteCount: byteCount, policy: upload.options.policy))
+            try place(id, number: number, byteCount: byteCount, with: upload.options))
     }
 
+    /// - Parameter options: Those of the upload, which need not be open yet.
     func place(
-        _ id: UploadID, number: Int, byteCount: Int, policy: AllocationPolicy,
+        _ id: UploadID, number: Int, byteCount: Int, with options: UploadOptions,
         excluding: [PeerID] = []
     ) throws(Refusal) -> Reservation {
         try place(
             AllocationRequest(
-                upload: id, shardNumber: number, shardByteCount: byteCount, policy: policy,
+                upload: id, shardNumber: number, shardByteCount: byteCount, policy: options.policy,
                 excluding: excluding, atMilliseconds: logTime.millisecondsSinceEpoch,
                 rulesVersion: rulesVersion),
-            replacing: nil)
+            with: options, replacing: nil)
     }
 
     /// Appends a new reservation to its upload.
@@ -87,7 +88,7 @@ extension PinsetState {
                 upload: id, shardNumber: number, shardByteCount: byteCount ?? former.byteCount,
                 policy: upload.options.policy, keeping: keeping, excluding: excluding,
                 atMilliseconds: logTime.millisecondsSinceEpoch, rulesVersion: rulesVersion),
-            replacing: former)
+            with: upload.options, replacing: former)
         giveBack(former)
         for peer in reservation.peers {
             updatePeer(peer) { $0.reservedByteCount += reservation.byteCount }
@@ -123,10 +124,10 @@ extension PinsetState {
     package var capacities: [PeerCapacity] { holders.map(\.capacity) }
 
     private func place(
-        _ request: AllocationRequest, replacing former: Reservation?
+        _ request: AllocationRequest, with options: UploadOptions, replacing former: Reservation?
     ) throws(Refusal) -> Reservation {
         let (decision, policy) = try decide(request)
-        try checkProtection(of: decision.chosen, for: request, policy)
+        try checkProtection(of: decision.chosen, for: request, policy, with: options)
         var kept = KeptDecision(
             logIndex: appliedIndex, logTime: logTime, upload: request.upload,
             shardNumber: request.shardNumber, shardByteCount: request.shardByteCount,

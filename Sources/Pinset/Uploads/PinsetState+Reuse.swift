@@ -38,7 +38,7 @@ extension PinsetState {
     /// The shards that repair must strengthen before an upload can commit.
     package func shardCountBelowRedundancy(of id: UploadID) -> Int {
         guard let policy = manifests[id]?.combinedPolicy ?? holder(id)?.policy else { return 0 }
-        var (required, ignored) = (policy.redundancy.requiredStrength, Set<PeerID>())
+        var (required, ignored) = (policy.redundancy.awaitedStrength, Set<PeerID>())
         if policy.isEverywhere {
             // The same peers that receive the upload's new shards.
             let able = holders(allowedBy: policy.userAllocations).filter(\.isReliable)

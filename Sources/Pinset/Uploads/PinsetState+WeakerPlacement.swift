@@ -4,15 +4,15 @@ import ShardPlanner
 extension PinsetState {
     /// Refuses a placement that survives no host or no zone only because one is full.
     func checkProtection(
-        of chosen: [PeerID], for request: AllocationRequest, _ policy: AllocationPolicy
+        of chosen: [PeerID], for request: AllocationRequest, _ policy: AllocationPolicy,
+        with options: UploadOptions
     ) throws(Refusal) {
-        guard let options = uploads[request.upload]?.options, refusesWeakerPlacement(with: options)
-        else { return }
+        guard refusesWeakerPlacement(with: options) else { return }
         let found = Tolerance(of: chosen.compactMap { peers[$0]?.site }, scheme: policy.erasure)
         let best = UsableCapacity.Demand(
             policy, shardByteCount: request.shardByteCount, in: failureDomain, by: ranking
         )
-        .bestTolerance(on: capacities.filter { !request.excluding.contains($0.peer) })
+        .expectedTolerance(on: capacities.filter { !request.excluding.contains($0.peer) })
         if best.map(found.losesDomain) == true { throw .weakerPlacement }
     }
 

@@ -16,14 +16,6 @@ package struct SpareUpload: Equatable, Sendable {
 }
 
 extension UploadOptions {
-    init(spareLike other: UploadOptions) {
-        self.init(
-            name: "", policy: other.policy, shardLimitByteCount: other.shardLimitByteCount,
-            coordinator: other.coordinator)
-        request = ClaimRequest()
-        request?.isBatch = true
-    }
-
     /// A spare upload is a batch without a draft and without anything to hold.
     package var isSpare: Bool { request?.isBatch == true && request?.draft == nil && !reusesShards }
 
@@ -52,12 +44,25 @@ extension PinsetState {
     /// The holders that can receive new shards, ascending.
     package var reliableHolders: [PeerID] { sortedPeers.filter { peers[$0]?.isReliable == true } }
 
+    /// The options of the spare upload that follows a write.
+    func spareOptions(following other: UploadOptions) -> UploadOptions {
+        var options = UploadOptions(
+            name: "", policy: other.policy, shardLimitByteCount: other.shardLimitByteCount,
+            coordinator: other.coordinator)
+        options.request = ClaimRequest()
+        options.request?.isBatch = true
+        options.request?.refusesWeakerPlacement =
+            clusterVersion >= 10 && other.request?.refusesWeakerPlacement == true
+        return options
+    }
+
     /// - Returns: `nil` if the next write must open its own upload.
     func place(_ spare: SpareUpload, like options: UploadOptions) -> Reservation? {
         guard options.mayUseSpare, uploads[spare.id] == nil, spare.byteCount >= 1,
             // That write then gets the refusal.
             let reservation = try? place(
-                spare.id, number: 0, byteCount: spare.byteCount, policy: options.policy)
+                spare.id, number: 0, byteCount: spare.byteCount,
+                with: spareOptions(following: options))
         else { return nil }
         let hasSpace = reservation.peers.allSatisfy {
             (peers[$0]?.freeByteCount ?? 0) / Self.spareSpaceDivisor >= spare.byteCount

@@ -111,6 +111,11 @@ package struct StateRebuild {
         hasDisks: Bool
     ) -> Int {
         let catalog = recovery.catalog ?? SavedCatalog()
+        let redundancies =
+            catalog.claims.map(\.options.policy.redundancy)
+            + catalog.datasets.compactMap(\.policy.redundancy)
+            + recovery.drafts.flatMap(\.writes).map(\.policy.redundancy)
+        if redundancies.contains(where: \.needsVersion10) { return 10 }
         if catalog.claims.contains(where: \.changes.hasPositions)
             || catalog.datasets.contains(where: \.changes.hasPositions)
             || (catalog.owners + (copies?.quotas ?? [])).contains(where: { $0.quotaPosition != nil }

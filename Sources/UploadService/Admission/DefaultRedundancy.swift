@@ -5,26 +5,32 @@ import ShardPlanner
 
 /// The redundancy of plain pins and new datasets that specify none.
 package struct DefaultRedundancy: Sendable {
-    private let replicaCount: Int
+    private let replicaCount: Int?
     private let erasure: ErasureParameters?
 
-    /// - Parameter erasure: Takes precedence over `replicaCount`.
-    package init(replicaCount: Int, erasure: ErasureParameters? = nil) {
+    /// - Parameters:
+    ///   - replicaCount: `nil` for an automatic redundancy.
+    ///   - erasure: Takes precedence over `replicaCount`.
+    package init(replicaCount: Int?, erasure: ErasureParameters? = nil) {
         self.replicaCount = replicaCount
         self.erasure = erasure
     }
 
-    func policy(for pin: PinParameters) throws(AllocationPolicyError) -> AllocationPolicy {
-        try AllocationPolicy(redundancy(for: pin), userAllocations: pin.userAllocations)
+    package func policy(for pin: PinParameters = PinParameters(), in state: PinsetState)
+        throws(AllocationPolicyError) -> AllocationPolicy
+    {
+        try AllocationPolicy(
+            redundancy(for: pin, on: pin.userAllocations, in: state),
+            userAllocations: pin.userAllocations)
     }
 
     /// The policy of a dataset's next version: what the request omits comes from the dataset.
     ///
     /// - Throws: `inheritedPolicyUnmet` if the holders cannot hold what is inherited.
     func policy(
-        for pin: PinParameters, continuing dataset: Dataset, holders: [Site]
+        for pin: PinParameters, continuing dataset: Dataset, in state: PinsetState
     ) throws -> AllocationPolicy {
-        var policy = try policy(for: pin)
+        let holders = state.holders.map(\.site)
         let inherited = dataset.policy
         let inheritsAllocations = !pin.setsAllocations && !inherited.allocations.isEmpty
         let allocations =
@@ -33,35 +39,51 @@ package struct DefaultRedundancy: Sendable {
                 // A peer that was merged into another is now one of its disks.
                 holders.first { $0.isAllowed(by: [peer]) }?.owner
             } : pin.userAllocations
-        if let redundancy = inherited.redundancy, pin.erasure == nil {
+        let continued =
+            pin.erasure == nil && !pin.replication.isAutomatic ? inherited.redundancy : nil
+        let policy: AllocationPolicy
+        if let continued {
             var change = PinChange()
             if pin.replication.minimum != 0 { change.replicationMin = pin.replication.minimum }
             if pin.replication.maximum != 0 { change.replicationMax = pin.replication.maximum }
             policy = try change.policy(
-                replacing: AllocationPolicy(redundancy, userAllocations: []),
-                peerCount: Set(holders.map(\.owner)).count)
+                replacing: AllocationPolicy(continued, userAllocations: allocations), in: state)
+        } else {
+            policy = try AllocationPolicy(
+                redundancy(for: pin, on: allocations, in: state), userAllocations: allocations)
         }
-        let inheritsMinimum =
-            inherited.redundancy != nil && pin.erasure == nil && pin.replication.minimum == 0
+        let inheritsMinimum = continued != nil && pin.replication.minimum == 0
         let found =
             inheritsAllocations && allocations.isEmpty
             ? 0 : holders.count { $0.isAllowed(by: allocations) }
-        let required = policy.erasure?.fragmentCount ?? policy.redundancy.requiredStrength
+        let required = policy.redundancy.requiredDomainCount
         if inheritsAllocations || inheritsMinimum, found < required {
             throw UploadServiceError.inheritedPolicyUnmet(
                 dataset: dataset.name, found: found, required: required)
         }
-        return try AllocationPolicy(policy.redundancy, userAllocations: allocations)
+        return policy
     }
 
-    private func redundancy(for pin: PinParameters) throws(AllocationPolicyError) -> Redundancy {
+    private func redundancy(for pin: PinParameters, on allocations: [PeerID], in state: PinsetState)
+        throws(AllocationPolicyError) -> Redundancy
+    {
+        guard !pin.replication.isAutomatic, let named = try namedRedundancy(for: pin) else {
+            return state.automaticRedundancy(on: allocations)
+        }
+        return state.chosenByUser(named)
+    }
+
+    /// What the request or else the settings name.
+    private func namedRedundancy(for pin: PinParameters) throws(AllocationPolicyError)
+        -> Redundancy?
+    {
         let (minimum, maximum) = (pin.replication.minimum, pin.replication.maximum)
         guard minimum == 0, maximum == 0 else {
             return .replicas(
                 min: minimum == 0 ? 1 : minimum, max: maximum == 0 ? max(1, minimum) : maximum)
         }
         guard let code = pin.erasure ?? erasure else {
-            return .replicas(min: replicaCount, max: replicaCount)
+            return replicaCount.map { .replicas(min: $0, max: $0) }
         }
         let scheme = try ErasureScheme(dataCount: code.dataCount, parityCount: code.parityCount)
         return .erasure(scheme, minimumFragments: code.minimum ?? scheme.fragmentCount)

@@ -5,7 +5,7 @@ extension APISettings {
     init(_ configuration: DaemonConfiguration, s3: S3Settings) {
         self.init(
             maxUploads: configuration.maxUploads, uploadLease: configuration.uploadLease,
-            defaultReplicas: configuration.copyCount ?? 1)
+            defaultReplicas: configuration.copyCount)
         if let tokens = configuration.tokens { fileTokens = { tokens.file.content } }
         tokenFileFailure = { configuration.tokens?.file.failure }
         defaultErasure = configuration.erasure

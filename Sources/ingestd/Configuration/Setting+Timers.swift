@@ -18,6 +18,9 @@ extension Setting {
             timer(
                 "housekeeping", \.housekeeping,
                 "Interval between checks for expired pins and abandoned uploads."),
+            timer(
+                "settle", \.settle,
+                "Time without a change of servers or disks before an automatic code is replaced."),
             timer("capacity", \.capacity, "Interval between measurements of free disk space."),
             timer("disk-probe", \.diskProbe, "Interval between test writes to each disk."),
             timer(
