@@ -7,7 +7,11 @@ from catalog import mark
 from durability.checks_erasure import SETTINGS, fragment_path, shards
 from cluster import MIB, Cluster, dataset
 from daemon import expect
+from disks.servers import server
 from fragments import fragment_file
+from standing import DISK_FAULTS, expects_errors
+
+NO_LIBRARY = {'INGESTD_ISAL_LIBRARY': 'libabsent.so'}
 
 
 @mark('ci')
@@ -33,7 +37,24 @@ def any_two_stored_fragments_give_the_shard_back(bench):
             expect(stored == expected, 'the fragments differ from those of the independent implementation')
             output.unlink()
         expect_failure(reassemble(paths[2], bench.directory), '2 distinct intact fragments are required')
-        expect_failure(reassemble(*paths, INGESTD_ISAL_LIBRARY='libabsent.so'), 'libisal2')
+        result = reassemble(*paths[1:], **NO_LIBRARY)
+        expect(result.returncode == 0 and fragment_file(output.read_bytes(), 2, 1, 0) == stored[0],
+               'reassembly without ISA-L failed: %s', result)
 
 
-CHECKS = [any_two_stored_fragments_give_the_shard_back]
+@expects_errors(DISK_FAULTS)
+@mark('ci')
+def a_daemon_without_the_library_writes_the_same_fragments(bench):
+    files = dataset('portable', 3 * MIB + 1)
+    with server(bench, 4, '--erasure', '2+2', environment=NO_LIBRARY) as daemon:
+        expect('erasure codes use portable code' in daemon.ingestd('check-config'), 'the portable code is not named')
+        root = daemon.add(files)
+        daemon.stop()
+        for disk in daemon.disks[:2]:
+            disk.unmount()
+        daemon.environment.pop('INGESTD_ISAL_LIBRARY')
+        expect('erasure codes use ISA-L' in daemon.ingestd('check-config', status=None), 'ISA-L is not named')
+        daemon.start().expect_files(root, files)
+
+
+CHECKS = [any_two_stored_fragments_give_the_shard_back, a_daemon_without_the_library_writes_the_same_fragments]
