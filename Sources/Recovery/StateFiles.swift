@@ -33,6 +33,11 @@ package struct StateFiles: Sendable {
         try FileSystem.loadStatus(path) == nil ? nil : StateStore.clusterVersion(at: path)
     }
 
+    /// The rows of the members and disks; empty without a state. The daemon may be running.
+    package func loadMemberRows() throws -> [StateRow] {
+        try FileSystem.loadStatus(path) == nil ? [] : StateStore.rows(of: .peer, at: path)
+    }
+
     /// Whether there is a state that is neither corrupt nor the empty one that a refused start leaves.
     ///
     /// - Returns: Its position.

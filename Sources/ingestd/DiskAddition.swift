@@ -86,8 +86,11 @@ struct DiskAddition {
             return
         }
         if let found = known, try !Self.isLeftover(found, at: path, owner) {
-            guard found.cluster == owner.cluster else { throw DiskError.otherCluster(path, found) }
             let isOwn = found.owner == owner.peer
+            // A disk that was absent when its standalone daemon was converted has the previous name.
+            guard found.cluster == owner.cluster || found.isStandalone && isOwn else {
+                throw DiskError.otherCluster(path, found)
+            }
             let isListed = isOwn && owner.paths.contains(path)
             if isListed, !found.isAttached { throw DiskError.alreadyListed(path) }
             do { lock = try Self.lock(path) } catch DiskError.inUse where isListed {

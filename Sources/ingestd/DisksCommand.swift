@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import Multiformats
 import PeerRuntime
 import PosixIO
 
@@ -23,6 +24,9 @@ struct DisksCommand: AsyncParsableCommand {
                 Writes disk.id in each directory and lists it in storage.disks. A directory may be \
                 empty, a disk of another peer of this cluster, or the data directory of a stopped \
                 member, whose daemon then no longer starts. Existing shards stay in place.
+
+                A disk at the path of a failed one replaces it: the daemon rebuilds the failed \
+                disk's files, and then removes it.
 
                 Each directory must exist. If any is refused, nothing changes.
 
@@ -52,7 +56,19 @@ struct DisksCommand: AsyncParsableCommand {
                 throw ConfigurationError.disksNeedVersion(given: values.text(.maxVersion))
             }
             try DiskOwner(configuration, peer: peer).add(paths, in: values)
+            await printRedundancy(of: peer)
             print("a running daemon attaches disks within seconds; check with: ingest-cli disks ls")
+        }
+
+        /// The disks have been added, so a failure here is only a warning.
+        private func printRedundancy(of peer: PeerID) async {
+            do {
+                let configuration = try settings.configuration(try await settings.values())
+                let owner = DiskOwner(configuration, peer: peer)
+                if let report = try owner.redundancyReport(under: configuration) { print(report) }
+            } catch {
+                print("warning: cannot determine the automatic redundancy: \(error)")
+            }
         }
     }
 }

@@ -96,6 +96,7 @@ struct DiskSeamTests {
         ],
         "only reads another state file": [
             "ReplicatedLog/StateStore+AuditRecovery.swift: try DatabaseQueue(path: path, configuration: reading).read { db in",
+            "ReplicatedLog/StateStore+Tables.swift: try DatabaseQueue(path: path, configuration: reading).read { db in",
             "ReplicatedLog/StateStore.swift: try DatabaseQueue(path: path, configuration: reading).read { db -> Int64? in",
         ],
         "a copy for a backup, which a process of its own makes": [

@@ -89,18 +89,24 @@ extension PinsetState {
         if let known = peers[join.disk] {
             try checkAttachment(join, of: known)
             if known.owner != owner.peer { abandonUploads(coordinatedBy: [join.disk]) }
-        } else {
+        }
+        saveRecord(of: join)
+        refreshDisks(of: owner.peer)
+    }
+
+    /// Creates or updates the record of a disk, without its owner's labels.
+    mutating func saveRecord(of join: DiskJoin) {
+        if peers[join.disk] == nil {
             var record = PeerRecord(
                 PeerJoin(peer: join.disk, name: "", storageID: join.storageID, capacityByteCount: 0)
             )
-            record.isDraining = summary(of: owner).isDraining
+            record.isDraining = peers[join.attachment.owner].map(summary)?.isDraining == true
             insertRecord(record)
         }
         updatePeer(join.disk) {
             ($0.disk, $0.failureDomain, $0.isDemoted) = (join.attachment, nil, false)
             $0.capacityByteCount = join.capacityByteCount
         }
-        refreshDisks(of: owner.peer)
     }
 
     private func checkAttachment(_ join: DiskJoin, of known: PeerRecord) throws(Refusal) {
