@@ -20,7 +20,7 @@ struct DiskRulesTests {
     }
 
     private func fault(given reports: DiskRules.Report...) -> DiskFailure.Kind? {
-        DiskRules.fault(of: disk, attachment, given: reports)?.kind
+        DiskRules.fault(of: disk, attachment, given: reports, attachedPaths: ["/d0", "/d1"])?.kind
     }
 
     private func label(owner: Int, epoch: UInt64, id: PeerID? = nil) -> DiskLabel {
@@ -46,6 +46,22 @@ struct DiskRulesTests {
             fault(given: other, DiskRules.Report(path: "/b", status: hung, disk: disk)) == .hung)
         #expect(
             fault(given: other, DiskRules.Report(path: "/b", status: .online, disk: disk)) == nil)
+    }
+
+    @Test func aDiskIsReplacedOnlyIfItsSuccessorWorksAndNoOtherPathMayHaveIt() throws {
+        func isReplaced(given reports: DiskRules.Report...) -> Bool {
+            DiskRules.fault(of: disk, attachment, given: reports, attachedPaths: ["/d0", "/d1"])
+                == .replaced
+        }
+        let (new, missing) = (try ClusterOfDisks.id(99), DiskRules.unlabelled)
+        let successor = DiskRules.Report(path: "/d0", status: .online, disk: new)
+        #expect(isReplaced(given: successor))
+        #expect(isReplaced(given: successor, .init(path: "/d1", status: .failed(missing))))
+        #expect(!isReplaced(given: .init(path: "/d0", status: .opening, disk: new)))
+        #expect(!isReplaced(given: .init(path: "/d0", status: .failed(missing), disk: new)))
+        #expect(!isReplaced(given: successor, .init(path: "/d1", status: .opening)))
+        #expect(!isReplaced(given: successor, .init(path: "/d2", status: .failed(missing))))
+        #expect(!isReplaced(given: successor, .init(path: "/d2", status: .online, disk: disk)))
     }
 
     @Test func aStateWithDisksCanBeLoadedAgain() throws {

@@ -61,17 +61,23 @@ struct RepairScenario {
         return outcome
     }
 
-    /// Gives the first peer disks instead of its data directory.
-    mutating func addDisks(_ count: Int) throws -> [PeerID] {
-        try apply(.disk(.configure(peers[0], storesShards: false, failureDomain: .disk)))
-        return try (0..<count).map { number in
-            let disk = try PeerID(publicKey: [UInt8](repeating: UInt8(100 + number), count: 32))
-            let join = DiskJoin(
-                disk: disk, owner: peers[0], storageID: Self.storageID(of: disk),
-                path: "/d\(number)", epoch: 0, capacityByteCount: 1 << 32, fault: nil)
-            try apply(.disk(.attach(join)))
-            return disk
-        }
+    /// Gives a peer, by default the first, disks instead of its data directory.
+    mutating func addDisks(_ count: Int, to peer: PeerID? = nil) throws -> [PeerID] {
+        let owner = peer ?? peers[0]
+        try apply(.disk(.configure(owner, storesShards: false, failureDomain: .disk)))
+        return try (0..<count).map { try addDisk(at: "/d\($0)", to: owner) }
+    }
+
+    /// Restarts the owner's workflow, which then uses the disk.
+    mutating func addDisk(at path: String, to owner: PeerID) throws -> PeerID {
+        let number = 100 + state.holders.count { !$0.isMember }
+        let disk = try PeerID(publicKey: [UInt8](repeating: UInt8(number), count: 32))
+        let join = DiskJoin(
+            disk: disk, owner: owner, storageID: Self.storageID(of: disk), path: path, epoch: 0,
+            capacityByteCount: 1 << 32, fault: nil)
+        try apply(.disk(.attach(join)))
+        workflows[owner] = nil
+        return disk
     }
 
     /// Pins a root whose only shard has the same CID.

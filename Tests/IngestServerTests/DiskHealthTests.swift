@@ -124,6 +124,19 @@ struct DiskHealthTests {
                 == "ingest-cli disks drain \(id) --wait 48h")
     }
 
+    @Test func aReplacedDiskNeedsTheOperatorOnlyIfRepairCannotFinish() {
+        func cause(_ change: (inout HealthObservations) -> Void) -> HealthSummary.Cause? {
+            assess {
+                $0.attachedDisks[4].disk?.fault = .replaced
+                change(&$0)
+            }.summary?.causes.first
+        }
+        let id = healthy.attachedDisks[4].peer
+        #expect(cause { _ in }?.advice.hasPrefix("wait") == true && cause { _ in }?.command == nil)
+        #expect(cause { $0.canDrainOffline = false }?.command?.contains("disks add") == true)
+        #expect(cause { $0.irreplaceable = [id] }?.advice.hasPrefix("mount the old disk") == true)
+    }
+
     @Test(arguments: [true, false])
     func rejectedUploadsFollowFromAnOutageUnlessSpaceIsShort(lacksSpace: Bool) {
         let summary = assess {

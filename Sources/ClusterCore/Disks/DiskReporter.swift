@@ -6,8 +6,8 @@ import PosixIO
 import ShardPlanner
 import Synchronization
 
-/// Proposes a daemon's disk settings and the faults of its disks. One task at a time calls it, so
-/// the reports about a disk reach the log in order.
+/// Proposes a daemon's disk settings, the faults of its disks and the removal of replaced ones. One
+/// task at a time calls it, so the reports about a disk reach the log in order.
 final class DiskReporter: Sendable {
     private let environment: DiskEnvironment
     /// Whether the state has had the settings. Afterwards, only an operator changes `storesShards`.
@@ -63,13 +63,15 @@ final class DiskReporter: Sendable {
             supervisor.interrupt(
                 DiskFailure(.foreign, detail: "it was removed, or attached to another peer"))
         }
+        let paths = Set(disks.map(\.attachment.path))
         for (id, attachment) in disks {
-            let fault = DiskRules.fault(of: id, attachment, given: reports)
+            let fault = DiskRules.fault(of: id, attachment, given: reports, attachedPaths: paths)
             // The details of a recurring error vary, and each report is a command.
             let isSame =
                 fault?.kind == .errors
                 ? attachment.fault?.kind == .errors : fault == attachment.fault
             if !isSame { try await propose(.setFault(id, by: daemon.id, fault)) }
+            if isSame, fault == .replaced { try await retireIfRebuilt(id) }
         }
     }
 
@@ -82,6 +84,31 @@ final class DiskReporter: Sendable {
                 report.disk.map { attached[$0] != nil } ?? attached.values.contains(report.path)
             if !isKnown { rejections[report.path] = failure.detail }
         }
+    }
+
+    /// Nothing is remembered between calls, so a restart or the disk's return needs no handling.
+    private func retireIfRebuilt(_ id: PeerID) async throws {
+        // During a recovery, the disk may have data that the state lacks.
+        guard !daemon.reconciler.recovery.isPending else { return }
+        let rebuilt = try await daemon.driver.read { $0.isRebuilt(id) ? $0.peer(id) : nil }
+        guard let rebuilt else { return }
+        do {
+            if rebuilt.reservedByteCount > 0 {
+                try await daemon.driver.releaseIdleReservations(on: [id])
+            }
+            // An upload in progress moves its reservation or ends.
+            guard try await daemon.driver.read({ $0.peer(id)?.reservedByteCount == 0 }) else {
+                return
+            }
+            try await daemon.driver.perform(.disk(.remove(id, acceptingLoss: false)))
+        } catch  where !error.stopsWorker && !Task.isCancelled {
+            return daemon.log.warning(
+                "cannot remove a replaced disk; retrying",
+                metadata: ["id": "\(id)", "error": "\(error)"])
+        }
+        daemon.log.notice(
+            "removed a replaced disk", metadata: ["id": "\(id)", "disk": "\(rebuilt.name)"])
+        try await daemon.reconciler.recorder.replaceOfflineMirrors()
     }
 
     private func propose(_ command: DiskCommand) async throws {

@@ -85,15 +85,23 @@ enum DiskRules {
     }
 
     /// The fault that the state should have for a disk of this daemon.
-    static func fault(of disk: PeerID, _ attachment: DiskAttachment, given reports: [Report])
-        -> DiskFailure?
-    {
+    ///
+    /// - Parameter attachedPaths: Those of all of the daemon's disks in the state.
+    static func fault(
+        of disk: PeerID, _ attachment: DiskAttachment, given reports: [Report],
+        attachedPaths: Set<String>
+    ) -> DiskFailure? {
         let own = reports.filter { $0.disk == disk }
         if own.contains(where: { $0.status == .online }) { return nil }
         guard let report = own.first ?? reports.first(where: { $0.path == attachment.path }) else {
             return .unlisted
         }
         if let other = report.disk, other != disk {
+            // While disks exchange their mount points, this one is about to appear at another path.
+            let mayHaveMoved = reports.contains {
+                $0.status == .opening || !attachedPaths.contains($0.path)
+            }
+            if report.status == .online, !mayHaveMoved { return .replaced }
             return DiskFailure(.foreign, detail: "its path now has another disk, \(other)")
         }
         if case .failed(let failure) = report.status { return failure }

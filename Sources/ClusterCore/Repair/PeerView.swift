@@ -14,7 +14,7 @@ struct PeerView: Sendable {
     /// Local files that the state does not list and that their shards may need.
     var keptByHolder: [PeerID: Set<ShardCopyID>] = [:]
     var unreachable: Set<PeerID> = []
-    /// Holders whose files no longer count: expired ones, and draining ones that are down.
+    /// Holders whose files no longer count: expired or replaced ones, and draining ones that are down.
     private(set) var lost: Set<PeerID> = []
     private var absences: AbsenceTracker
     private var avoidedUntil: [PeerID: Duration] = [:]
@@ -32,7 +32,7 @@ struct PeerView: Sendable {
     mutating func observe(_ state: PinsetState, at now: Duration) {
         let down = state.downPeers.compactMap { state.peer($0) }
         absences.observe(down, at: now)
-        lost = absences.expired.union(down.filter(\.isDraining).map(\.peer))
+        lost = absences.expired.union(down.filter { $0.isDraining || $0.isReplaced }.map(\.peer))
         avoidedUntil = avoidedUntil.filter { $0.value > now }
     }
 

@@ -15,6 +15,22 @@ extension PinsetState {
         areSpare(ids) && !isWeakened(byRemoving: ids)
     }
 
+    /// Whether an offline disk would add nothing to the protection of any shard if it returned.
+    ///
+    /// This is stricter than `areDrained`, because it permits a removal that no operator has requested.
+    package func isRebuilt(_ disk: PeerID) -> Bool {
+        guard areSpare([disk]),
+            groups(on: [disk], unreadableWithout: downPeers.union([disk])).isEmpty
+        else { return false }
+        let remaining = spread.topology.filter { $0.peer != disk }
+        return dataGroups(on: [disk]).allSatisfy { group in
+            let shard = sample(of: group)
+            let before = ListedFiles(of: shard, in: self)
+            return releaseGuard(for: shard, on: remaining)
+                .allows(before, toBecome: before.removing { $0.holder == disk })
+        }
+    }
+
     /// Whether a shard would survive less than it does, and less than it can on the other members.
     package func isWeakened(byRemoving ids: Set<PeerID>) -> Bool {
         let remaining = spread.topology.filter { !ids.contains($0.peer) }

@@ -262,23 +262,6 @@ def disks_wait_for_the_cluster_version_and_serve_without_quorum(bench):
         cluster.expect_up()
 
 
-@expects_errors(DISK_FAULTS)
-def health_names_a_replaced_disk_by_its_id(bench):
-    with server(bench, 2, environment=QUICK_PROBES) as daemon:
-        disk = daemon.disks[0]
-        failed = disk.id
-        lose(daemon, [disk])
-        daemon.add_disks(disk)
-        daemon.expect_disks()
-        client = Client(bench, daemon.api)
-        report = client.health()
-        expect(f'disks drain {failed} ' in report, 'the report is %s', report)
-        client.run('disks', 'drain', failed)
-        eventually(lambda: f'disks rm {failed}' in client.health(), 'health does not advise the removal')
-        client.run('disks', 'rm', failed)
-        expect_healthy(bench, daemon)
-
-
 @mark('ci')
 def a_restore_lists_the_disks_that_a_cluster_peer_has_gained(bench):
     with Servers(bench, peers=1, disks=1, environment=QUICK_PROBES) as cluster:
@@ -311,7 +294,6 @@ CHECKS = [
     an_emptied_disk_is_filled_again,
     an_upload_to_disks_resumes_after_a_crash,
     disks_wait_for_the_cluster_version_and_serve_without_quorum,
-    health_names_a_replaced_disk_by_its_id,
     a_restore_lists_the_disks_that_a_cluster_peer_has_gained,
     a_daemon_exits_when_its_data_directory_vanishes,
 ]

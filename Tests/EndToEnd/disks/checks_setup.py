@@ -56,9 +56,8 @@ def the_manual_on_disks_works_on_one_server(bench):
     daemon.expect_disks('failed', [previous])
     expect(f'{failed.path} has no disk.id' in daemon.ingestd('check-config', status=None), 'the disk is not named')
     run('Replace a failed disk', 0)
-    run('Replace a failed disk', 1)
     daemon.expect_disks()
-    expect(previous not in daemon.listed_disks(), 'the failed disk is still listed')
+    eventually(lambda: previous not in daemon.listed_disks(), 'the failed disk is still listed')
     run('Remove a working disk', 0)
 
     daemon.stop()

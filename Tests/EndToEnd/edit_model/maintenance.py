@@ -94,8 +94,9 @@ class Maintenance:
 
     def replace_disk(self, dataset):
         disk, server = self._lose_disk(dataset)
-        self._follow('disks: Replace a failed disk', 0, server, {'/mnt/d7': f'{server.name}:{disk.path}'})
-        self._follow('disks: Replace a failed disk', 1, server, {'/mnt/d7': disk.path})
+        failed, = (one['id'] for one in server.listed_disks().values() if one.get('path') == str(disk.path))
+        self._follow('disks: Replace a failed disk', 0, server, {'/mnt/d7': disk.path})
+        eventually(lambda: failed not in server.listed_disks(), 'the replaced disk is still listed')
         return f'replace {disk.path.name}'
 
     def follow_advice_for_disk(self, dataset):
