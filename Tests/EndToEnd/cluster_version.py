@@ -1,7 +1,7 @@
 """The cluster versions that the build under test and the releases activate."""
 from cluster import expect_in_time
 
-NEWEST_VERSION = 9
+NEWEST_VERSION = 10
 # The highest cluster version of each release.
 RELEASES = {
     '0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4, '0.5.0': 5, '0.6.0': 6, '0.7.0': 7, '0.8.0': 8, '0.9.0': 9}
