@@ -121,11 +121,11 @@ class Hardware:
         disk_id = self._installation.fail_disk(disk)
         self.write(dataset)
         description = self._sequence.management.prune(dataset)
-        command = self.advice.expect_cause('disk_failed')['command']
+        self.advice.expect_cause('disk_failed')
         # The operator may take it for lost.
         if is_drained := self._sequence.inputs.chance(0.5):
             self._installation.protection.excuse_loss(disk_id)
-            self.advice.run(command)
+            self.advice.run(f'ingest-cli disks drain {disk_id} --wait 48h')
         disk.mount()
         if is_drained:
             self._service.cli('disks', 'undrain', disk.id)
