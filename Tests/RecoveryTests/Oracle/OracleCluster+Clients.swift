@@ -36,8 +36,12 @@ extension OracleCluster {
     private mutating func pickDataset() -> Dataset? { pick(state.datasets(limit: .max)) }
 
     private func options(for name: String) throws -> UploadOptions {
+        let inherited = state.dataset(named: name, owner: nil).flatMap(state.redundancy)
+        let redundancy =
+            usesDefaults
+            ? inherited ?? state.automaticRedundancy(on: []) : .replicas(min: 1, max: 3)
         var options = UploadOptions(
-            name: name, policy: try AllocationPolicy(replicationMin: 1, replicationMax: 3),
+            name: name, policy: try AllocationPolicy(redundancy),
             shardLimitByteCount: nil, coordinator: directory.id)
         options.request = ClaimRequest()
         return options
@@ -182,11 +186,13 @@ extension OracleCluster {
     private mutating func changePolicy() {
         guard let dataset = pickDataset() else { return }
         var change = DatasetChange()
-        switch Int.random(in: 0..<6, using: &random) {
+        switch Int.random(in: 0..<9, using: &random) {
         case 0...2: (change.pin.replicationMin, change.pin.replicationMax) = (1, pick([2, 3, 4]))
         case 3:
             change.retention = Retention(last: pick([0, 3]) ?? 0, daily: 0, weekly: 0, monthly: 0)
         case 4: change.lockDuration = pick([0, Int(Self.day)])
+        case 5, 6: (change.pin.replicationMin, change.pin.replicationMax) = (1, 1)
+        case 7: change.pin.isAutomatic = true
         default: change.autoCommitDelay = pick([0, 1000, 2000])
         }
         apply(.catalog(.changeDataset(dataset.id, change)))

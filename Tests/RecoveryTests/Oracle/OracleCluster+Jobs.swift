@@ -16,8 +16,11 @@ extension OracleCluster {
     }
 
     /// The jobs that change the catalog.
-    static var deletions: [(name: String, weight: Int, run: (inout Self) throws -> Void)] {
-        [("expire", 3, { $0.expire() }), ("prune", 2, { $0.prune() })]
+    static var catalogJobs: [(name: String, weight: Int, run: (inout Self) throws -> Void)] {
+        [
+            ("expire", 3, { $0.expire() }), ("prune", 2, { $0.prune() }),
+            ("adapt", 2, { try $0.adaptRedundancy() }),
+        ]
     }
 
     private func rewrite(of holder: LayerHolder, sources: [UploadID] = []) -> UploadOptions {
@@ -90,6 +93,11 @@ extension OracleCluster {
             !$0.retained.isEmpty && isReadable([$0.upload])
         }
         if let root = pick(roots) { apply(.confirmLayout(root.root, layout: root.upload)) }
+    }
+
+    mutating func adaptRedundancy() throws {
+        var growth = GrowthTracker(settlingPeriod: .zero)
+        if let command = growth.adaptation(in: state, at: .zero) { try require(command) }
     }
 
     private mutating func expire() {

@@ -93,16 +93,37 @@ extension OracleCluster {
             var policy = dataset.policy
             if model.suspended.contains(dataset.id) { policy.retention = Retention() }
             return
-                "\(dataset.id) \(dataset.name) \(dataset.lastNumber) \(dataset.isRemoved) \(policy)"
+                "\(dataset.id) \(dataset.name) \(dataset.lastNumber) \(dataset.isRemoved) \(policy) "
+                + origin(of: policy.redundancy)
         }
         let claims = state.savedPins.flatMap { state.claims(on: $0.record.root) }.map { claim in
             let lock = claim.lockedUntil.flatMap { $0 > now ? $0.millisecondsSinceEpoch : nil }
             return "\(claim.id) \(claim.reference) \(claim.root) \(claim.isLive) \(lock ?? 0) "
                 + "\(claim.version?.tags ?? []) \(claim.options.policy.redundancy) "
+                + "\(origin(of: claim.options.policy.redundancy)) "
                 + "\(claim.currentAttributes?.id.description ?? "")"
         }
         let drafts = state.allDrafts.map { "\($0.id) \(model.writes(in: [$0]))" }
         return datasets + claims + drafts
+    }
+
+    /// The description of a redundancy omits this.
+    private func origin(of redundancy: Redundancy?) -> String {
+        redundancy?.isAutomatic == true ? "automatic" : "chosen"
+    }
+
+    /// Housekeeping protects all that is automatic, which includes every single replica of an older
+    /// release, and changes nothing that a user has chosen.
+    mutating func checkAdaptation() throws {
+        let before = allClaims
+        try require(.activateVersion(ClusterVersion.newest, members: [directory.id]))
+        try adaptRedundancy()
+        for (old, new) in zip(before, allClaims) {
+            let (had, has) = (old.options.policy.redundancy, new.options.policy.redundancy)
+            try expect(
+                had.isAutomatic ? has.isAutomatic && has.maximumFactor > 1 : has == had,
+                "claim \(old.id.rawValue) had \(had), and has \(has) after housekeeping")
+        }
     }
 
     func checkCatalog(equals truth: PinsetState) throws {

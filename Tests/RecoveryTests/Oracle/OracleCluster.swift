@@ -18,6 +18,8 @@ struct OracleFailure: Error, CustomStringConvertible {
 struct OracleCluster {
     static let day: UInt64 = 86_400_000
 
+    /// Adds name no redundancy. Before cluster version 10, that gives them one replica.
+    let usesDefaults: Bool
     var random: SeededGenerator
     var state = PinsetState()
     var now = LogTime(millisecondsSinceEpoch: 1_800_000_000_000)
@@ -36,7 +38,8 @@ struct OracleCluster {
     private var serial: UInt64 = 0
 
     /// - Parameter version: The first recovery activates the newest.
-    init(seed: UInt64, version: Int) throws {
+    init(seed: UInt64, version: Int, usesDefaults: Bool) throws {
+        self.usesDefaults = usesDefaults
         random = SeededGenerator(seed: seed)
         directory = try OracleHolder(number: 0)
         disks = try (1...4).map(OracleHolder.init)
@@ -133,7 +136,9 @@ struct OracleCluster {
         let shard = ShardDescription(
             cid: try makeCID(), blockCount: 1, payloadByteCount: 5, fileByteCount: 50, depth: 1)
         var receipts: [Receipt] = []
-        for index in disks.indices where reservation.peers.contains(disks[index].id) {
+        // The shard is too small for fragments, so a code stores it as replicas.
+        let targets = reservation.peers.prefix(reservation.decision.policy.replicationMax)
+        for index in disks.indices where targets.contains(disks[index].id) {
             disks[index].files[shard.cid] = 0
             receipts.append(
                 Receipt(

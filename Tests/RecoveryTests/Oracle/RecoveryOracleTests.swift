@@ -13,9 +13,10 @@ struct RecoveryOracleTests {
 
     @Test(arguments: seeds)
     func everySequenceOfRecoveriesEndsInTheTrueState(seed: UInt64) throws {
-        // A quarter of the seeds recover what release 0.4.0 has written.
+        // A quarter of the seeds recover what release 0.4.0 or 0.9.0 has written.
         var cluster = try OracleCluster(
-            seed: seed, version: seed % 4 == 1 ? 4 : ClusterVersion.newest)
+            seed: seed, version: [1: 4, 5: 9][seed % 8] ?? ClusterVersion.newest,
+            usesDefaults: !seed.isMultiple(of: 3))
         do {
             try cluster.run(writesBetweenRecoveries: seed.isMultiple(of: 2))
         } catch {
@@ -28,7 +29,7 @@ struct RecoveryOracleTests {
 extension OracleCluster {
     fileprivate mutating func run(writesBetweenRecoveries: Bool) throws {
         let quiet = Self.jobs + Self.faults
-        let all = Self.requests + Self.deletions + quiet
+        let all = Self.requests + Self.catalogJobs + quiet
         try take(Int.random(in: 20...50, using: &random), of: all)
         let truth = state
         for _ in 0..<Int.random(in: 1...4, using: &random) {
@@ -41,6 +42,7 @@ extension OracleCluster {
         if let finding = state.checkInvariants().first { throw OracleFailure(finding) }
         try checkGuarantees()
         if !writesBetweenRecoveries { try checkCatalog(equals: truth) }
+        try checkAdaptation()
     }
 
     private mutating func take(
