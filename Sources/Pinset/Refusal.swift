@@ -75,10 +75,11 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
                 + "add peers, extend its allocations or lower the replication factor"
         case .tooFewHosts(let found, let required):
             "\(required) fragments need \(required) distinct hosts, found \(found); add peers on "
-                + "other hosts, extend the allocations, or use a smaller erasure code or replicas"
+                + "other hosts, extend the allocations, or choose a redundancy that fits with "
+                + "--copies auto"
         case .tooFewDisks(let found, let required):
             "\(required) fragments need \(required) disks, found \(found); add disks, extend the "
-                + "allocations, or use a smaller erasure code or replicas"
+                + "allocations, or choose a redundancy that fits with --copies auto"
         case .baseUnavailable:
             "the base was removed or compacted before the upload started; retry the upload"
         case .shardNotReusable(let shard):
@@ -127,8 +128,9 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
             "peer \(peer) has \(ByteCountText.text(free)) free, but the shard needs "
                 + "\(ByteCountText.text(needed)) more; delete data, or add a server or a disk"
         case .weakerPlacement:
-            "for lack of space, the data would not survive the loss of a server or zone, and "
-                + "cluster.refuse-weaker-placement is set; `ingest-cli capacity` shows what fits"
+            "for lack of space, the data would not survive the loss of a server or zone; delete "
+                + "data or add disks where `ingest-cli capacity` shows the limit, or accept the risk "
+                + "by turning off cluster.refuse-weaker-placement"
         default: preconditionFailure("no refusal for space")
         }
     }

@@ -14,7 +14,7 @@ extension PinCommand {
                 restarts; run the command again to follow it, or stop it with `pin cancel`.
 
                 Examples:
-                  ingest-cli pin add --name photos --rmin 2 --rmax 2 CID
+                  ingest-cli pin add --name photos CID
                   ingest-cli pin add --name staging production@7
                   ingest-cli pin add --no-wait --name photos --base photos CID
                 """)

@@ -17,7 +17,7 @@ extension PinCommand {
                 if you are an admin. Shortening a lifetime requires the manage or admin scope.
 
                 Examples:
-                  ingest-cli pin update photos --rmin 2 --rmax 2
+                  ingest-cli pin update photos --copies 3
                   ingest-cli pin update photos --erasure 4+2
                   ingest-cli pin update photos@3 --no-expiry
                 """)
@@ -46,7 +46,7 @@ extension PinCommand {
 
         func validate() throws {
             guard try !changes().isEmpty else {
-                throw ValidationError("Specify at least one option to change, e.g. --rmin 2.")
+                throw ValidationError("Specify at least one option to change, e.g. --copies 2.")
             }
         }
 

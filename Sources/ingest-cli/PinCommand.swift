@@ -13,7 +13,7 @@ struct PinCommand: AsyncParsableCommand {
 
             Examples:
               ingest-cli pin ls --name photos
-              ingest-cli pin update photos --rmin 2 --rmax 2
+              ingest-cli pin update photos --copies 3
             """,
         subcommands: [
             List.self, Add.self, Jobs.self, Cancel.self, Update.self, Remove.self, Restore.self,

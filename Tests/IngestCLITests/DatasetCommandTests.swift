@@ -57,6 +57,19 @@ struct DatasetCommandTests {
                 == "unset=meta-a&keep-daily=0&shard-size=1048576")
     }
 
+    @Test(arguments: [("auto", "replication=auto"), ("2", "replication-min=2&replication-max=2")])
+    func copiesIsANumberOrAuto(value: String, query: String) throws {
+        let command = try DatasetCommand.Configure.parse(["photos", "--copies", value])
+        #expect(QueryString.encode(try command.changes()) == query)
+    }
+
+    @Test(arguments: [["many"], ["0"], ["auto", "--rmin", "2"]])
+    func otherCopiesAreRefused(words: [String]) {
+        #expect(throws: (any Error).self) {
+            try DatasetCommand.Configure.parse(["photos", "--copies"] + words)
+        }
+    }
+
     // MARK: Names
 
     @Test(arguments: ["photos/", "lab/raw", "ipfs/x", root])

@@ -11,4 +11,10 @@ struct UploadOptionsTests {
         let items = try options.parameters(for: FileTree("photos")).pin.queryItems
         #expect(QueryString.encode(items) == "name=photos&message=first&if-version=0")
     }
+
+    @Test func theLibraryCanAskForTheAutomaticRedundancy() throws {
+        let options = UploadOptions(redundancy: .automatic)
+        let items = try options.parameters(for: FileTree("photos")).pin.queryItems
+        #expect(QueryString.encode(items) == "replication=auto")
+    }
 }

@@ -3,6 +3,8 @@ package struct CatalogEntry: Equatable, Sendable, Codable {
     /// What new versions inherit, and which versions are kept. An absent option has the default.
     package struct Policy: Equatable, Sendable, Codable {
         package var redundancy: RedundancyDocument?
+        /// Present if the cluster has chosen `redundancy`, and may raise it as it grows.
+        package var isAutomatic: Bool?
         /// Peer IDs; empty allows all peers.
         package var allocations: [String] = []
         /// 0 stands for a single shard of any size.
@@ -17,6 +19,7 @@ package struct CatalogEntry: Equatable, Sendable, Codable {
 
         private enum CodingKeys: String, CodingKey {
             case redundancy, allocations, compress, metadata, retention
+            case isAutomatic = "automatic"
             case shardSize = "shard_size"
             case autoCommitSeconds = "auto_commit_seconds"
             case lockForSeconds = "lock_for_seconds"

@@ -99,6 +99,9 @@ package struct RedundancyDocument: Equatable, Sendable, Codable, CustomStringCon
         return replicasMax == 1 ? "1 replica" : "\(description) replicas"
     }
 
+    /// The phrase for a redundancy that the cluster has chosen.
+    package var automaticPhrase: String { "\(phrase) (automatic)" }
+
     /// `4+2`, `2`, `2-3` or `all`.
     package var description: String {
         guard let replicasMin, let replicasMax else { return erasure ?? "-" }

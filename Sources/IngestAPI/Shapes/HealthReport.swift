@@ -33,6 +33,8 @@ package struct HealthReport: Equatable, Sendable, Codable {
     package var rebalancing: Bool?
     /// With this peer's default redundancy. Releases up to 0.7.0 omit it.
     package var capacity: CapacityDocument?
+    /// This peer's default redundancy, if that is automatic. Absent before cluster version 10.
+    package var automaticRedundancy: RedundancyDocument?
     /// Present if the report covers only uploads, and the datasets that a restricted token may see.
     package var isRestricted: Bool?
 
@@ -40,6 +42,7 @@ package struct HealthReport: Equatable, Sendable, Codable {
         case health, quorum, issues, notes, roots, drafts, shards, voters, disks, repair, summary,
             rebalancing, capacity
         case isRestricted = "restricted"
+        case automaticRedundancy = "automatic_redundancy"
         case clusterVersion = "cluster_version"
         case distinctShards = "distinct_shards"
         case codedShards = "erasure_coded_shards"

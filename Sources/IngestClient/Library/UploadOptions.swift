@@ -9,6 +9,9 @@ public struct UploadOptions: Sendable {
         case replicas(minimum: Int, maximum: Int)
         /// Each shard is stored as `data + parity` fragments on distinct disks.
         case erasure(data: Int, parity: Int)
+        /// The service chooses again for its current disks, even if the dataset has a redundancy.
+        /// Requires cluster version 10.
+        case automatic
     }
 
     /// The dataset name. An upload appends a version to the owner's dataset with this name.
@@ -50,6 +53,7 @@ public struct UploadOptions: Sendable {
             values["replication-min"] = "\(minimum)"
             values["replication-max"] = "\(maximum)"
         case .erasure(let data, let parity)?: values["erasure"] = "\(data)+\(parity)"
+        case .automatic?: values["replication"] = ReplicationFactors.automaticValue
         case nil: break
         }
         for (key, value) in metadata { values["meta-\(key)"] = value }

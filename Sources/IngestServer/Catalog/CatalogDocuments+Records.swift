@@ -14,6 +14,7 @@ extension CatalogEntry {
         owner = dataset.owner
         ownerName = state.ownerName(dataset.owner)
         policy = Policy(dataset.policy)
+        if dataset.policy.redundancy.map(state.isAutomatic) == true { policy.isAutomatic = true }
         policy.allocations = state.owners(of: dataset.policy.allocations).map(\.description)
         (versions, removedVersions) = state.versionCount(of: dataset.id)
         lastVersion = dataset.lastNumber

@@ -13,6 +13,7 @@ struct HealthIssue {
         case shardsOffline = "shards_offline"
         case underReplicated = "under_replicated"
         case misplaced
+        case unprotected
         case corruptReplicas = "corrupt_replicas"
         case rootRecordsMissing = "root_records_missing"
         case compressionUnavailable = "compression_unavailable"
@@ -48,7 +49,9 @@ struct HealthIssue {
             return switch self {
             case .noQuorum, .tooFewVoters: peers
             case .shardsOffline, .noCapacity: peers + [.diskFailed]
-            case .underReplicated, .misplaced: peers + [.diskFailed, .corruptReplicas, .noCapacity]
+            case .underReplicated:
+                peers + [.diskFailed, .corruptReplicas, .unprotected, .noCapacity]
+            case .misplaced: peers + [.diskFailed, .corruptReplicas, .noCapacity]
             case .rootRecordsMissing: [.diskFailed]
             case .corruptReplicas: [.shardsLost]
             case .nearlyFull: [.noCapacity]
@@ -71,6 +74,8 @@ struct HealthIssue {
     var drafts: [String] = []
     /// It has its own cause, whatever else has failed.
     var isIndependent = false
+    /// Whether it can be the cause of the issues whose `causes` list its code.
+    var explainsOthers = true
 
     /// The issue as reported, with the first roots and drafts appended to its message.
     var document: HealthReport.Issue {

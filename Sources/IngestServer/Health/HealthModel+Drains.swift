@@ -93,7 +93,9 @@ extension HealthModel {
             switch cause {
             case .allocations:
                 "allow other peers with `ingest-cli pin update ROOT --no-allocations`"
-            case .noTarget: "start or add \(target)s, add capacity, lower the replication factor"
+            case .noTarget:
+                "start or add \(target)s, add capacity, choose a redundancy that fits with "
+                    + "`ingest-cli dataset set NAME --copies auto`"
             case .lostShard:
                 "follow \"Recover a dataset with lost shards\" in the manual, delete the damaged "
                     + "versions that are already removed with `ingest-cli pin rm --now --removed ROOT`"

@@ -9,9 +9,10 @@ extension HealthModel {
     /// - Parameter issues: In the order of the report.
     func summary(of issues: [HealthIssue]) -> HealthSummary {
         let present = Set(issues.map(\.code))
+        let possibleCauses = Set(issues.filter(\.explainsOthers).map(\.code))
         func origin(of code: HealthIssue.Code) -> HealthIssue.Code {
             guard !issues.contains(where: { $0.code == code && $0.isIndependent }),
-                let cause = code.causes.first(where: present.contains)
+                let cause = code.causes.first(where: possibleCauses.contains)
             else { return code }
             return origin(of: cause)
         }
@@ -67,15 +68,21 @@ extension HealthModel {
         // The label of a draft is `DRAFT of DATASET`, and the name of a draft has no spaces.
         let drafted = issue.drafts.compactMap { $0.split(separator: " ", maxSplits: 2).last }.map(
             String.init)
-        let names = Set(issue.roots.map(\.name) + drafted).subtracting([""]).sorted()
-        var parts = Array(names.prefix(listLimit))
+        let text = list(
+            datasets: Set(issue.roots.map(\.name) + drafted).subtracting([""]),
+            unnamedCount: issue.roots.count(where: \.name.isEmpty))
+        return text.isEmpty ? "" : " in " + text
+    }
+
+    /// Such as `logs, photos and 2 unnamed pins`.
+    static func list(datasets names: Set<String>, unnamedCount: Int) -> String {
+        var parts = Array(names.sorted().prefix(listLimit))
         if names.count > listLimit {
             parts.append((names.count - listLimit).counting("more dataset"))
         }
-        let unnamedCount = issue.roots.count(where: \.name.isEmpty)
         if unnamedCount > 0 { parts.append(unnamedCount.counting("unnamed pin")) }
         guard let last = parts.popLast() else { return "" }
-        return " in " + (parts.isEmpty ? "" : parts.joined(separator: ", ") + " and ") + last
+        return (parts.isEmpty ? "" : parts.joined(separator: ", ") + " and ") + last
     }
 
     private var dataFinding: HealthSummary.Finding {

@@ -14,19 +14,17 @@ struct HealthModel {
 
     var report: HealthReport {
         let groups: [[HealthIssue]] = [
-            consensusIssues, etcdStorageIssues, dataIssues, placementIssues, recordIssues,
-            compressionIssues, peerIssues, diskIssues, rejectedDiskIssues, clockIssues,
-            drainIssues,
-            spaceIssues, dataDirectoryIssues, modeIssues,
-            tokenIssues, certificateIssues,
-            recoveryIssues,
+            consensusIssues, etcdStorageIssues, protectionIssues, dataIssues, placementIssues,
+            recordIssues, compressionIssues, peerIssues, diskIssues, rejectedDiskIssues,
+            clockIssues, drainIssues, spaceIssues, dataDirectoryIssues, modeIssues, tokenIssues,
+            certificateIssues, recoveryIssues,
         ]
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
         let notes: [[String]] = [
-            voterNotes, replicaNotes, placementNotes, recoveryNotes, unknownFileNotes, clockNotes,
-            versionNotes, settingNotes, diskNotes, maintenanceNotes, uploadNotes, importNotes,
-            decompressionNotes, balanceNotes, rotationNotes, encryptionNotes, scrubNotes, nameNotes,
-            fileSystemNotes, labelNotes,
+            voterNotes, protectionNotes, placementNotes, recoveryNotes, unknownFileNotes,
+            clockNotes, versionNotes, settingNotes, diskNotes, maintenanceNotes, uploadNotes,
+            importNotes, decompressionNotes, balanceNotes, rotationNotes, encryptionNotes,
+            scrubNotes, nameNotes, fileSystemNotes, labelNotes,
         ]
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
@@ -43,6 +41,7 @@ struct HealthModel {
         report.rebalancing = observed.isRebalancing ? true : nil
         report.disks = diskCounts
         report.capacity = observed.capacity
+        report.automaticRedundancy = observed.automaticRedundancy
         report.distinctShards = observed.distinctShardCount
         report.codedShards = observed.codedShardCount
         return report
@@ -64,9 +63,10 @@ struct HealthModel {
 
     private var dataIssues: [HealthIssue] {
         let repair =
-            repairSpaceRemedy ?? serverOutageRemedy
+            protectionRemedy ?? repairSpaceRemedy ?? serverOutageRemedy
             ?? "wait for repair, which replaces a down peer's replicas after cluster.grace-period; if it makes "
-            + "no progress, add peers or capacity, or change the pin with `ingest-cli pin update`"
+            + "no progress, add peers or capacity, or change the redundancy with "
+            + "`ingest-cli dataset set` or `pin update`"
         let shards = [
             shardIssue(
                 .shardsLost, \.lost, "without an intact replica or enough fragments",
@@ -158,20 +158,6 @@ struct HealthModel {
             "the decompression of \(count.counting("dataset")) waits for free space or quota; add "
                 + "some, or run `ingest-cli dataset set NAME --compress`"
         ]
-    }
-
-    private var replicaNotes: [String] {
-        guard observed.holders.count > 1 else { return [] }
-        let (roots, datasets) = (
-            observed.roots.singleReplicaCount, observed.roots.singleReplicaDatasetCount
-        )
-        return [
-            (roots, "root", "pin update ROOT"),
-            (datasets, "uncommitted dataset", "dataset set NAME"),
-        ].filter { $0.0 > 0 }.map { count, kind, command in
-            "\(count.counting(kind)) with one replica would not survive a disk failure; add a "
-                + "replica with `ingest-cli \(command) --rmin 2 --rmax 2`"
-        }
     }
 
     // MARK: Peers

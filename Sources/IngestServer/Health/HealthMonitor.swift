@@ -228,6 +228,9 @@ struct HealthMonitor: Sendable {
             observed.clockJumpMilliseconds = jump
             observed.correctedDateCount = state.countOfVersions(originallyAfter: now)
             if state.hasPins(expiringBy: now) { observed.deletionLagMilliseconds = lag }
+            if state.isAutomatic(policy.redundancy) {
+                observed.automaticRedundancy = RedundancyDocument(policy.redundancy)
+            }
             observed.placementFailure = .init(placing: shardByteCount, with: policy, in: state)
             return observed
         }

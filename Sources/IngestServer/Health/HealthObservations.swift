@@ -42,6 +42,7 @@ struct HealthObservations: Sendable {
     var etcdStorage = EtcdStorageStatus()
     var roots = RootSurvey()
     var drafts = DraftSurvey()
+    var protection = ProtectionSurvey()
     var imports = ImportSurvey()
     var waitingUploads: [UploadStatus] = []
     /// The observer's own disk. Those of the other peers are in `probes`.
@@ -64,6 +65,8 @@ struct HealthObservations: Sendable {
     var isReadOnly = false
     var isRebalancing = false
     var placementFailure: PlacementFailure?
+    /// The observer's default, if that is automatic.
+    var automaticRedundancy: RedundancyDocument?
     /// With the default redundancy.
     var capacity: CapacityDocument?
     /// The observer's default.
@@ -149,6 +152,7 @@ extension HealthObservations {
         let unreadable = offlineHolders
         roots = state.survey(offline: unreadable)
         drafts = DraftSurvey(roots, in: state)
+        protection = state.protectionSurvey
         unreadableCompressedData = CompressedData(in: state)
         guard !unreadable.isEmpty else { return }
         canDrainOffline = state.canDrain(unreadable)

@@ -14,6 +14,7 @@ struct RestrictedHealth {
         var roots = RootSurvey()
         var drafts = DraftSurvey()
         var ambiguousNames: [String] = []
+        var mismatches: [ProtectionSurvey.Mismatch] = []
         /// Some of its data is compressed, which the observer cannot read.
         var lacksDecompression = false
         var quota: RemainingQuota?
@@ -23,6 +24,8 @@ struct RestrictedHealth {
 
     private let model: HealthModel
     private let visible: Visible
+    /// Some of its shards wait for space. The missing amount would reveal the size of other data.
+    private let awaitsSpace: Bool
 
     private var observed: HealthObservations { model.observed }
 
@@ -36,24 +39,31 @@ struct RestrictedHealth {
         allowed.isReadOnly = cluster.isReadOnly
         allowed.placementFailure = cluster.placementFailure
         allowed.capacity = cluster.capacity?.restricted(to: visible.quota)
+        allowed.failureDomain = cluster.failureDomain
+        allowed.automaticRedundancy = cluster.automaticRedundancy
+        allowed.protection.mismatches = visible.mismatches
         allowed.roots = visible.roots
         allowed.drafts = visible.drafts
         model = HealthModel(allowed)
         self.visible = visible
+        awaitsSpace =
+            cluster.protection.shortfall != nil && visible.roots.shards.underReplicated > 0
     }
 
     var report: HealthReport {
-        let issues = (dataIssues + compressionIssues + uploadIssues).sorted {
+        let issues = (dataIssues + protectionIssues + compressionIssues + uploadIssues).sorted {
             $0.code.severity > $1.code.severity
         }
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
-            clusterVersion: observed.clusterVersion, issues: issues.map(\.document), notes: notes,
+            clusterVersion: observed.clusterVersion, issues: issues.map(\.document),
+            notes: model.growthNotes + nameNotes,
             roots: visible.roots.rootCounts, shards: .init(visible.roots.shards), voters: nil)
         report.isRestricted = true
         report.toleratedFailures = visible.roots.toleratedFailures.map { ToleratedFailures($0) }
         report.drafts = visible.drafts.counts
         report.capacity = observed.capacity
+        report.automaticRedundancy = observed.automaticRedundancy
         report.summary = model.summary(of: issues)
         if visible.quota?.isUsedUp == true || isDataDirectoryFull {
             report.summary?.uploads = .init("rejected", isCritical: true)
@@ -61,7 +71,7 @@ struct RestrictedHealth {
         return report
     }
 
-    private var notes: [String] {
+    private var nameNotes: [String] {
         guard let finding = HealthModel.finding(forAmbiguous: visible.ambiguousNames) else {
             return []
         }
@@ -73,6 +83,14 @@ struct RestrictedHealth {
     private var dataIssues: [HealthIssue] {
         let repair =
             "the data is readable; if repair does not restore its protection, tell an operator\(outage)"
+        var underReplicated = shardIssue(
+            .underReplicated, \.underReplicated, "under-replicated", remedy: repair)
+        if observed.offlineHolders.isEmpty,
+            let cause = protectionIssues.first(where: \.explainsOthers)
+        {
+            underReplicated?.remedy = cause.document.remedy
+            underReplicated?.isIndependent = false
+        }
         return [
             shardIssue(
                 .shardsLost, \.lost, "without an intact replica or enough fragments",
@@ -82,9 +100,18 @@ struct RestrictedHealth {
                 .shardsOffline, \.offline, "unreadable",
                 remedy: "tell an operator\(outage); `ingest-cli status NAME --files` lists the "
                     + "files that cannot be read"),
-            shardIssue(.underReplicated, \.underReplicated, "under-replicated", remedy: repair),
+            underReplicated,
             shardIssue(.misplaced, \.misplaced, "misplaced", remedy: repair),
         ].compactMap(\.self)
+    }
+
+    private var protectionIssues: [HealthIssue] {
+        guard awaitsSpace else { return model.mismatchIssues }
+        let shortfall = HealthIssue(
+            code: .unprotected, message: "capacity is missing to protect older data",
+            remedy: "\(waysToFreeSpace), or ask an operator for more capacity; uploads continue "
+                + "meanwhile")
+        return [shortfall] + model.mismatchIssues
     }
 
     private func shardIssue(
@@ -185,6 +212,12 @@ extension RestrictedHealth.Visible {
         roots = survey
         drafts = DraftSurvey(survey, userDraftCount: userDraftCount, in: state)
         ambiguousNames = cluster.ambiguousNames?.filter(isVisible) ?? []
+        mismatches = cluster.protection.mismatches.compactMap { mismatch in
+            var own = mismatch
+            own.datasetNames = mismatch.datasetNames.filter(isVisible)
+            own.plainPinCount = 0
+            return own.datasetNames.isEmpty ? nil : own
+        }
         lacksDecompression =
             cluster.unreadableCompressedData?.names.contains(where: isVisible) == true
         quota = RemainingQuota(of: token, in: state)

@@ -24,7 +24,7 @@ extension CapacityOutlook {
             try add(added)
         }
         remove(removed)
-        settle()
+        settle(adapts: change != ClusterChange())
         guard !removed.isEmpty else { return }
         switch moves.obstacle {
         case .space:

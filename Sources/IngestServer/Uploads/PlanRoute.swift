@@ -57,8 +57,13 @@ struct PlanRoute {
         let shardByteCount =
             sizes.max() ?? options.shardLimitByteCount ?? PinParameters.defaultShardByteLimit
         if let change = request.change { try outlook.apply(change) }
+        var policy = options.policy
+        if !isDryRun, request.change != ClusterChange() {
+            let choosesAgain = pin.name.isEmpty || pin.replication.isAutomatic
+            policy = choosesAgain ? outlook.choosingAgain(policy) : outlook.adapting(policy)
+        }
         var capacity = CapacityDocument(
-            outlook, for: options.policy, shardByteCount: shardByteCount, refusesWeaker: refuses)
+            outlook, for: policy, shardByteCount: shardByteCount, refusesWeaker: refuses)
         if !seesCluster { capacity.limitedBy = [] }
         if !hasQuorum { capacity.lacksQuorum = true }
 
@@ -69,7 +74,7 @@ struct PlanRoute {
         }
         do {
             answer = try await place(
-                sizes, options.policy, with: &planner, outlook, refusesWeaker: refuses,
+                sizes, policy, with: &planner, outlook, refusesWeaker: refuses,
                 shrinks: shrinks)
         } catch  where !capacity.tiers.isEmpty && (error is AllocationError || error is Refusal) {
             throw DoesNotFit(byteCount: byteCount, capacity, cause: "\(error)")

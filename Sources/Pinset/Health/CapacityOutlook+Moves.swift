@@ -30,17 +30,29 @@ extension CapacityOutlook {
         var weakerByteCount = 0
 
         mutating func add(_ group: Group, movingFiles count: Int) {
-            shards[group.redundancy, default: 0].addClamping(group.byteCount)
+            add(group, as: group.redundancy, writingFiles: count)
+        }
+
+        mutating func add(_ group: Group, as redundancy: Redundancy, writingFiles count: Int) {
+            shards[redundancy, default: 0].addClamping(group.byteCount)
             for holder in group.holders {
                 files[holder, default: 0].addClamping(group.byteCountPerHolder)
             }
-            for _ in 0..<count { movedByteCount.addClamping(group.byteCountPerHolder) }
+            let fileByteCount = group.byteCount / (redundancy.scheme?.dataCount ?? 1)
+            for _ in 0..<count { movedByteCount.addClamping(fileByteCount) }
         }
     }
 
     /// Assumes that drains and repair have done what they can. A second call changes nothing.
-    package mutating func settle() {
-        var (drained, repaired) = pendingBatches()
+    ///
+    /// - Parameter adapts: Also converts the shards whose automatic redundancy the disks outgrow.
+    package mutating func settle(adapts: Bool = false) {
+        let conversions = adapts ? adaptations(of: movable.keys) : [:]
+        var (drained, repaired) = pendingBatches(with: conversions)
+        for (old, new) in conversions {
+            let byteCount = movable.removeValue(forKey: old) ?? 0
+            movable[new, default: 0].addClamping(byteCount)
+        }
         if displacedByteCount > 0 {
             drained.shards[.replicas(min: 1, max: 1), default: 0].addClamping(displacedByteCount)
             drained.movedByteCount.addClamping(displacedByteCount)
@@ -52,7 +64,9 @@ extension CapacityOutlook {
         disks.removeAll { [removed] in removed.contains($0.peer) }
     }
 
-    private func pendingBatches() -> (drained: Batch, repaired: Batch) {
+    private func pendingBatches(with conversions: [Redundancy: Redundancy]) -> (
+        drained: Batch, repaired: Batch
+    ) {
         let sites = Dictionary(uniqueKeysWithValues: disks.map { ($0.peer, $0.site) })
         let tolerances = movable.keys.reduce(into: [Redundancy: Tolerance]()) {
             $0[$1] = demand(for: $1).bestTolerance(on: disks)
@@ -63,6 +77,16 @@ extension CapacityOutlook {
             let (scheme, best) = (group.redundancy.scheme, tolerances[group.redundancy])
             let all = group.holders.compactMap { sites[$0] }
             let staying = all.filter { !leaving.contains($0.peer) }
+            if let new = conversions[group.redundancy] {
+                let keptCount = scheme == nil && new.scheme == nil ? staying.count : 0
+                let count = max(0, new.targetFileCount - keptCount)
+                if staying.count == all.count {
+                    repaired.add(group, as: new, writingFiles: count)
+                } else {
+                    drained.add(group, as: new, writingFiles: count)
+                }
+                continue
+            }
             let count =
                 best.map { Self.moveCount(from: staying, to: $0, scheme: scheme) }
                 ?? max(0, min(all.count, group.redundancy.targetFileCount) - staying.count)

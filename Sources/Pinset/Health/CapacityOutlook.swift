@@ -20,6 +20,8 @@ package struct CapacityOutlook: Sendable {
     package private(set) var hasDisks: Bool
     /// Whether `settle` and `rebalanced` know what the disks store.
     package let hasData: Bool
+    /// Whether automatic redundancy is active.
+    let choosesRedundancy: Bool
     /// Of peers and disks.
     package private(set) var names: [PeerID: String] = [:]
     /// The files that each holder can still create, as far as that is known.
@@ -32,7 +34,7 @@ package struct CapacityOutlook: Sendable {
     /// Emptied by `settle`.
     var groups: [Group] = []
     /// The bytes of all groups, before their redundancy.
-    private(set) var movable: [Redundancy: Int] = [:]
+    var movable: [Redundancy: Int] = [:]
     /// What their files take on each disk.
     var movableOnDisk: [PeerID: Int] = [:]
     /// The holders that are draining, or that a plan removes.
@@ -42,7 +44,7 @@ package struct CapacityOutlook: Sendable {
     /// The disks that have failed on a running server. Their drain is a repair.
     let failed: Set<PeerID>
     /// The failed disks whose successors are in use.
-    private let replaced: Set<PeerID>
+    let replaced: Set<PeerID>
     /// The files on removed disks that belong to no group.
     var displacedByteCount = 0
 
@@ -53,6 +55,7 @@ package struct CapacityOutlook: Sendable {
         ranking = state.ranking
         hasDisks = state.hasDisks
         hasData = withData
+        choosesRedundancy = state.choosesRedundancy
         leaving = Set(state.drainingHolders)
         failed = Set(
             state.holders.filter { !$0.isUp && state.peers[$0.owner]?.isUp == true }.map(\.peer))

@@ -18,8 +18,6 @@ package struct RootSurvey: Equatable, Sendable {
     package var rootCount = 0
     /// Roots whose policy allows only one replica.
     package var singleReplicaCount = 0
-    /// Datasets without a version whose drafts have only one replica, such as uncommitted buckets.
-    package var singleReplicaDatasetCount = 0
     /// Those of all roots and drafts, each once.
     package var shards = ShardCensus()
     /// That of the weakest readable shard.
@@ -95,11 +93,6 @@ extension PinsetState {
         survey.hasZoneAlternative = survey.shardsNeedingEveryZone > 0 && hasZoneAlternative
         survey.rootCount = roots.count
         survey.singleReplicaCount = rootIndex.singleReplicaCount
-        survey.singleReplicaDatasetCount = catalog.drafts.keys.count { id in
-            let writes = drafts(of: id).filter { !$0.isInternal }.compactMap(\.writes.last)
-            return writes.contains { $0.policy.replicationMax == 1 }
-                && version(.latest, of: id) == nil
-        }
         survey.shards.total = placements.totals.pinnedDataCount
         for group in groups where group.placement.isPinned {
             for file in group.placement.files where !file.isGood {

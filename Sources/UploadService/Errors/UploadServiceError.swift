@@ -91,9 +91,9 @@ package enum UploadServiceError: CodedError, Equatable {
             "this token can only read the dataset '\(name)'; write to another dataset, or use "
                 + "another token"
         case .inheritedPolicyUnmet(let dataset, let found, let required):
-            "with the policy of dataset '\(dataset)' this version needs \(required) peers, but can "
-                + "use only \(found); add peers, specify the redundancy and allocations, or change "
-                + "the policy with `ingest-cli dataset set`"
+            "with the policy of dataset '\(dataset)' this version needs \(required) servers or "
+                + "disks, but can use only \(found); add some, or change the policy with "
+                + "`ingest-cli dataset set`, whose --copies auto chooses a redundancy that fits"
         case .tooManyOpen(let count):
             "\(count) uploads are open, which is the limit; abort unused uploads or wait until "
                 + "they expire"

@@ -51,7 +51,7 @@ paths:
         - &versionNumber {name: version-number, in: query, description: The number of a version that is copied from another cluster, schema: {type: integer, minimum: 1, maximum: 1099511627776}}
         - &versionCreated {name: version-created, in: query, description: The time of a version that is copied from another cluster, schema: {type: string, format: date-time}}
         - &cidOptions {name: cid-options, in: query, description: 'The import options to record with the version, as a query string. By default those of a request that sends files', schema: {type: string, maxLength: 512}}
-        - &addReplication {name: replication, in: query, description: 'Replicas per shard; -1 stores a replica on every peer', schema: {type: integer, minimum: -1, maximum: 1000}}
+        - &addReplication {name: replication, in: query, description: 'Replicas per shard; -1 stores a replica on every peer, and auto lets the cluster choose replicas or an erasure code for its current disks', schema: {oneOf: [{type: integer, minimum: -1, maximum: 1000}, {enum: [auto]}]}}
         - &addReplicationMin {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - &addReplicationMax {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - &erasure {name: erasure, in: query, description: 'Data and parity fragments per shard, instead of replicas. The plus need not be escaped', schema: {type: string, examples: ['4+2']}}
@@ -626,6 +626,7 @@ paths:
         - *cidOptions
         - {name: update, in: query, schema: {type: boolean, default: false}}
         - {name: name, in: query, schema: {type: string, maxLength: 255}}
+        - *addReplication
         - {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - {name: user-allocations, in: query, description: Comma-separated peer IDs, schema: {type: string}}
@@ -967,6 +968,7 @@ paths:
         Changing retention requires the manage scope.
       security: [{token: [ingest]}, {token: [manage]}]
       parameters:
+        - *addReplication
         - {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - *erasure
@@ -2339,6 +2341,7 @@ components:
         distinct_shards: {type: integer, description: 'Unlike shards, includes uploads and restorable roots.'}
         summary: {type: object, required: [causes, data, uploads], description: 'The issues grouped by cause, each with advice and at most one command, and the state of the data and of uploads.'}
         rebalancing: {type: boolean, description: Present while rebalancing is enabled.}
+        automatic_redundancy: {type: object, properties: {erasure: {type: string}, replicas_min: {type: integer}, replicas_max: {type: integer}}, description: The default redundancy of this peer. Absent unless it is automatic.}
         restricted: {type: boolean, description: Present if the token is restricted to datasets.}
         erasure_coded_shards: {type: integer}
         disks: {type: object, required: [up, draining, failed, down], description: The number of disks by state. Absent if peers have only data directories.}
@@ -2653,6 +2656,7 @@ components:
           required: [allocations, metadata]
           properties:
             redundancy: {type: object, properties: {erasure: {type: string}, replicas_min: {type: integer}, replicas_max: {type: integer}}}
+            automatic: {type: boolean, description: Present if the cluster has chosen the redundancy.}
             shard_size: {type: integer}
             compress: {type: boolean}
             auto_commit_seconds: {type: number}

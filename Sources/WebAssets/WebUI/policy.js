@@ -9,7 +9,7 @@ export function showPolicy({ entry: { policy, latest } }, peers) {
   const metadata = Object.entries(policy.metadata);
   render("policy", [policy, latest?.cid_options, peerKeys(peers)], () => [
     facts({
-      "Redundancy": policy.redundancy ? redundancy(policy.redundancy) : DEFAULT,
+      "Redundancy": policy.redundancy ? redundancy(policy.redundancy) + (policy.automatic ? " (automatic)" : "") : DEFAULT,
       "Servers": policy.allocations.map((id) => peerName(peers, id)).join(", ") || "any",
       "Shard size": policy.shard_size == null ? DEFAULT : policy.shard_size === 0 ? "a single shard" : bytes(policy.shard_size),
       "Compression": policy.compress == null ? DEFAULT : policy.compress ? "on" : "off",

@@ -18,10 +18,10 @@ const COLUMNS = {
   quota: { title: "Quota", isNumber: true, content: (row) => (row.quota_bytes == null ? "–" : bytes(row.quota_bytes)) },
 };
 
-function whatFits({ message, limited_by: limits, limited_by_quota: isQuota, bytes_after_rebalance: rebalanced }) {
+function whatFits({ message, limited_by: limits, limited_by_quota: isQuota, bytes_after_rebalance: rebalanced }, isAutomatic) {
   const names = limits.slice(0, 4).join(", ") + (limits.length > 4 ? ` and ${limits.length - 4} more` : "");
   return make("p", {}, make("strong", {}, message), isQuota && " Your quota limits this.", names && ` The space on ${names} limits this.`,
-    rebalanced && ` After a rebalance, ${bytes(rebalanced)} would fit.`);
+    rebalanced && ` After a rebalance, ${bytes(rebalanced)} would fit.`, isAutomatic && " The redundancy is automatic.");
 }
 
 export function showUsage(peers) {
@@ -33,8 +33,8 @@ export function showUsage(peers) {
   const { value: report, error } = useHealth();
   // Raw space can be free although nothing fits, and only an operator can act on it.
   const showsRaw = Boolean(report) && !report.restricted;
-  render("capacity", [storage, free, report?.capacity, showsRaw, Boolean(error)], () => [
-    report?.capacity ? whatFits(report.capacity) : error && note("What fits is unknown, because the health report is not available."),
+  render("capacity", [storage, free, report?.capacity, report?.automatic_redundancy, showsRaw, Boolean(error)], () => [
+    report?.capacity ? whatFits(report.capacity, Boolean(report.automatic_redundancy)) : error && note("What fits is unknown, because the health report is not available."),
     showsRaw && [
       usageBar(storage),
       facts({

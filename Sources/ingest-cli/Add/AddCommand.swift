@@ -40,7 +40,7 @@ struct AddCommand: AsyncParsableCommand {
             a full upload. With --name, the default base is the newest version of that name.
 
             Examples:
-              ingest-cli add --name photos --copies 2 ./photos
+              ingest-cli add --name photos ./photos
               ingest-cli add --name photos --message 'Add 2026' --if-version 1 ./photos
               tar -c logs | ingest-cli add -Q --expire-in 30d -
               ingest-cli add --name db --stdin-from-command -- pg_dump db
@@ -204,7 +204,6 @@ struct AddCommand: AsyncParsableCommand {
         let queue = UploadQueue(
             uploads: uploads, jobs: jobs, isConditional: pinFlags.ifVersion != nil, style: style,
             client: client,
-            replicaWarning: ReplicaWarning(client: client, pin: parameters.pin),
             datasetWarnings: DatasetWarnings(
                 client: client, name: parameters.pin.name, entry: target.entry))
         let isPartial: Bool

@@ -186,12 +186,10 @@ struct StorageFlags: ParsableArguments {
         let shardByteCount = try shardSize.map { try FlagValue.shardSize($0) }
         return [QueryItem](given: [
             ("shard-size", shardByteCount.map(String.init)),
-            ("replication-min", replicas.minimum.map(String.init)),
-            ("replication-max", replicas.maximum.map(String.init)),
             ("erasure", erasure),
             ("erasure-min", erasureMin.map(String.init)),
             ("user-allocations", allocations),
-        ]) + compression.queryItems
+        ]) + replicas.queryItems + compression.queryItems
     }
 }
 

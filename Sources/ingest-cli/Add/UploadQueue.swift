@@ -2,7 +2,6 @@ import FileImport
 import Importer
 import IngestAPI
 import IngestClient
-import Multiformats
 
 /// Runs uploads, a few at once. After one has failed, no other begins; those that have begun go on to
 /// their end.
@@ -13,7 +12,6 @@ struct UploadQueue {
     let isConditional: Bool
     let style: AddOutputStyle
     let client: ServiceClient
-    let replicaWarning: ReplicaWarning
     let datasetWarnings: DatasetWarnings
 
     private typealias Ended = (
@@ -25,7 +23,6 @@ struct UploadQueue {
     /// - Throws: What failed first; the others are told.
     func run(_ report: ([WalkOmissions]) -> Bool) async throws -> Bool {
         var isPartial = false
-        var added: [CID] = []
         var versions: [AddedVersion] = []
         var failures: [any Error] = []
         var roots = OrderedRoots(count: uploads.count, style: style)
@@ -50,7 +47,6 @@ struct UploadQueue {
                     } else {
                         try roots.add(outcome, at: index)
                     }
-                    added.append(outcome.root.cid)
                     SourceFlags.warnIfEmpty(uploads[index].input)
                     if let version = outcome.dataset { versions.append(version) }
                     if report(outcome.omissions) { isPartial = true }
@@ -63,7 +59,6 @@ struct UploadQueue {
         }
         try roots.close()
         try Console.shared.flush()
-        await replicaWarning.show(for: added)
         await datasetWarnings.show(for: versions)
         guard let first = failures.first else { return isPartial }
         for error in failures.dropFirst() {

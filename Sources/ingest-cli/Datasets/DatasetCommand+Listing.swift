@@ -104,7 +104,7 @@ extension DatasetCommand {
                 ("drafts", entry.drafts?.joined(separator: ", ") ?? ""),
             ]
             fields.rows += [
-                ("redundancy", policy.redundancy?.description ?? "default"),
+                ("redundancy", policy.redundancyText),
                 ("allocations", policy.allocations.joined(separator: " ")),
                 ("shard size", shardSize ?? "default"),
                 ("compression", policy.compress.map { $0 ? "on" : "off" } ?? ""),
@@ -144,6 +144,13 @@ extension DatasetCommand {
             ]
             try fields.print()
         }
+    }
+}
+
+extension CatalogEntry.Policy {
+    fileprivate var redundancyText: String {
+        guard let redundancy else { return "default" }
+        return isAutomatic == true ? redundancy.automaticPhrase : redundancy.description
     }
 }
 

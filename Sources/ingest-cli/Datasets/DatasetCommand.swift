@@ -31,6 +31,7 @@ struct DatasetCommand: AsyncParsableCommand {
 
                 Examples:
                   ingest-cli dataset set photos --erasure 4+2
+                  ingest-cli dataset set photos --copies auto
                   ingest-cli dataset set photos --keep-last 3 --keep-monthly 12
                 """)
 
@@ -69,7 +70,7 @@ struct DatasetCommand: AsyncParsableCommand {
                 throw ValidationError("--no-retention and --\(rule.name) cannot be combined.")
             }
             guard try !changes().isEmpty else {
-                throw ValidationError("Specify at least one option to change, e.g. --rmin 2.")
+                throw ValidationError("Specify at least one option to change, e.g. --copies 2.")
             }
         }
 

@@ -10,7 +10,7 @@ struct CapacityCommand: AsyncParsableCommand {
         discussion: """
             The figures are sizes of content, before replicas or parity. A plan changes nothing. \
             It assumes that drains and repair have moved their data, and fails if the drain for \
-            --without would stall.
+            --without would stall. An automatic redundancy is chosen for the planned disks.
 
             Examples:
               ingest-cli capacity
@@ -44,10 +44,7 @@ struct CapacityCommand: AsyncParsableCommand {
 
     func run() async throws {
         let change = ClusterChange(add: try add.map(Self.parseDisks), without: without)
-        let query = [QueryItem](nonEmpty: [
-            "name": name, "erasure": erasure, "replication-min": replicas.minimum?.description,
-            "replication-max": replicas.maximum?.description,
-        ])
+        let query = [QueryItem](nonEmpty: ["name": name, "erasure": erasure]) + replicas.queryItems
         try await service.withClient { client in
             let answer = try await client.plan(fileByteCounts: [], query, after: change)
             guard let capacity = answer.capacity else {

@@ -90,9 +90,12 @@ extension StatusSnapshot {
     private static func space(in report: HealthReport) -> [String] {
         guard let capacity = report.capacity else { return [] }
         let repeated = report.toleratedFailures.map { " and survive \($0.phrase)." }
-        return capacity.briefSentences.map { text in
-            repeated.map { text.replacing($0, with: ".") } ?? text
+        var texts = capacity.briefSentences
+        if let repeated { texts[0].replace(repeated, with: ".") }
+        if let choice = report.automaticRedundancy {
+            texts[0].replace(choice.phrase, with: choice.automaticPhrase, maxReplacements: 1)
         }
+        return texts
     }
 
     private static func activity(in report: HealthReport) -> [String] {

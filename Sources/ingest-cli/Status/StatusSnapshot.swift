@@ -109,6 +109,9 @@ struct StatusSnapshot {
         if let tolerated = report?.toleratedFailures, peers.count > 1 || disks.count > 1 {
             lines.append("all readable data survives: \(tolerated)")
         }
+        if let choice = report?.automaticRedundancy {
+            lines.append("redundancy: \(choice.automaticPhrase)")
+        }
         lines += report?.capacity?.briefLines ?? []
         if let shards {
             lines.append(

@@ -7,8 +7,8 @@ struct PolicyFlags: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "Convert to K data and M parity fragments, e.g. 4+2. --copies converts "
-                + "back to replicas.", valueName: "K+M"))
+            "Convert to K data and M parity fragments, e.g. 4+2. A number of --copies "
+                + "converts back to replicas.", valueName: "K+M"))
     var erasure: String?
 
     @Option(help: "Comma-separated IDs of the only servers that may hold replicas.")
@@ -24,17 +24,14 @@ struct PolicyFlags: ParsableArguments {
     var unsetMetadata: [String] = []
 
     func validate() throws {
-        guard replicas.minimum != 0, replicas.maximum != 0 else {
+        guard replicas.replicationMin != 0, replicas.replicationMax != 0 else {
             throw ValidationError("A pin needs at least one replica; use `pin rm` to remove it.")
         }
     }
 
     func queryItems() throws -> [QueryItem] {
-        var items = [QueryItem](nonEmpty: [
-            "erasure": erasure, "user-allocations": allocations,
-            "replication-min": replicas.minimum?.description,
-            "replication-max": replicas.maximum?.description,
-        ])
+        var items = [QueryItem](nonEmpty: ["erasure": erasure, "user-allocations": allocations])
+        items += replicas.queryItems
         for entry in metadata {
             let parts = entry.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             guard parts.count == 2, !parts[0].isEmpty else {

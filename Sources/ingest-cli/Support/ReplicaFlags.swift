@@ -1,11 +1,20 @@
 import ArgumentParser
+import IngestAPI
 
-/// The number of replicas, as one number or as a range.
+/// The number of replicas, as one number or as a range, or the automatic redundancy.
 struct ReplicaFlags: ParsableArguments {
+    enum Copies: Equatable {
+        case automatic
+        case count(Int)
+    }
+
     @Option(
         parsing: .unconditional,
-        help: ArgumentHelp("Number of replicas; sets both --rmin and --rmax.", valueName: "count"))
-    var copies: Int?
+        help: ArgumentHelp(
+            "Number of replicas, which sets both --rmin and --rmax; or auto, to let the service "
+                + "choose replicas or an erasure code.", valueName: "count|auto"),
+        transform: Self.parseCopies)
+    var copies: Copies?
 
     @Option(
         name: [.customLong("rmin"), .customLong("replication-min")], parsing: .unconditional,
@@ -17,8 +26,13 @@ struct ReplicaFlags: ParsableArguments {
         help: "Target number of replicas; -1 for every server.")
     var replicationMax: Int?
 
-    var minimum: Int? { replicationMin ?? copies }
-    var maximum: Int? { replicationMax ?? copies }
+    var queryItems: [QueryItem] {
+        switch copies {
+        case .automatic: [QueryItem(name: "replication", value: ReplicationFactors.automaticValue)]
+        case .count(let count): Self.queryItems(minimum: count, maximum: count)
+        case nil: Self.queryItems(minimum: replicationMin, maximum: replicationMax)
+        }
+    }
 
     func validate() throws {
         guard let copies else { return }
@@ -26,8 +40,22 @@ struct ReplicaFlags: ParsableArguments {
             throw ValidationError(
                 "--copies sets both --rmin and --rmax; use it alone, or those two")
         }
-        guard copies >= 1 || copies == -1 else {
-            throw ValidationError("--copies must be at least 1, or -1 for every server")
+        if case .count(let count) = copies, count < 1, count != ReplicationFactors.everywhere {
+            throw ValidationError("--copies must be at least 1, auto, or -1 for every server")
         }
+    }
+
+    private static func parseCopies(_ text: String) throws -> Copies {
+        if text == ReplicationFactors.automaticValue { return .automatic }
+        guard let count = Int(text) else {
+            throw ValidationError("use a number of replicas, or auto")
+        }
+        return .count(count)
+    }
+
+    private static func queryItems(minimum: Int?, maximum: Int?) -> [QueryItem] {
+        [QueryItem](nonEmpty: [
+            "replication-min": minimum?.description, "replication-max": maximum?.description,
+        ])
     }
 }

@@ -5,7 +5,6 @@ import subprocess
 
 from cli.checks_client import run_on_terminal
 from client import LOCAL, REFUSED, VERIFICATION_FAILED, Client
-from cluster import Cluster
 from daemon import expect
 from forms import random_bytes
 from standing import CORRUPTION, expects_errors
@@ -181,31 +180,9 @@ def control_characters_never_reach_a_terminal(bench):
         expect(client.run('cat', f'{root}/{text}')[0] == text, 'a pipe did not get the exact bytes')
 
 
-def add_warns_about_a_single_replica_in_a_cluster(bench):
-    admin, ingest = 'the-admin-token-of-this-check', 'the-ingest-token-of-this-check'
-    tokens = write(bench, 'tokens', f'{admin}\n{ingest} ingest\n'.encode())
-    source = write(bench, 'a')
-    with Cluster(bench, peers=2) as cluster:
-        peer = cluster.peers[0]
-        client = Client(bench, peer.api)
-        out, error = client.run('add', '-Q', source)
-        expect(out == HELLO + '\n' and 'only one replica' in error, 'no warning: %s', out + error)
-        for options in ['--rmin', 2, '--rmax', 2], []:
-            error = client.run('add', '-Q', *options, source)[1]
-            expect(not error, 'a root with two replicas caused: %s', error)
-        peer.stop()
-        peer.arguments = [*peer.arguments, '--token-file', str(tokens)]
-        peer.headers = [('Authorization', f'Bearer {admin}')]
-        peer.start()
-        cluster.expect_up()
-        error = Client(bench, peer.api).run(
-            'add', '--token-file', write(bench, 'token', ingest.encode()), write(bench, 'b', b'other'))[1]
-        expect('only one replica' in error, 'no warning with an ingest-only token: %s', error)
-
-
 CHECKS = [
     pipes_given_as_paths_are_read, paths_need_not_be_utf8, all_unreadable_files_are_listed_before_any_upload,
     commands_accept_dataset_names, receipts_survive_editors_but_not_edits, get_exports_a_verified_car,
-    control_characters_never_reach_a_terminal, add_warns_about_a_single_replica_in_a_cluster,
+    control_characters_never_reach_a_terminal,
     a_pattern_that_repeats_the_source_gets_a_warning, an_unknown_command_gets_the_nearest_one,
     a_shard_size_without_a_unit_and_the_address_of_the_web_ui_get_warnings]

@@ -181,8 +181,6 @@ def a_restore_keeps_the_default_redundancy_that_the_disks_have(bench):
         daemon.ingestd('backup', backup := bench.directory / 'backup')
         S3Client(listener).request('PUT', 'weak')
         S3Client(listener).request('PUT', 'weak/key', body=b'one replica')
-        notes = daemon.api.get_json('/health/report')['notes']
-        expect(any('uncommitted dataset with one replica' in note for note in notes), 'the notes are %s', notes)
         daemon.stop()
         settings = daemon.directory / 'ingestd.yaml'
         settings.write_text(re.sub(r'(?m)^  #?erasure: .*', "  erasure: '2+2'", settings.read_text()))

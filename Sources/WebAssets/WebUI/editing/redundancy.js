@@ -15,6 +15,7 @@ export function redundancyOptions(peers) {
       option(`replication-min=${count}&replication-max=${count}`, counted(count, "replica") + (count === 1 ? " (survives no failure)" : ""))),
     ERASURE_CODES.filter(([data, parity]) => data + parity <= diskCount)
       .map(([data, parity]) => option(`erasure=${data}%2B${parity}`, `Erasure ${data}+${parity}`)),
+    option("replication=auto", "Automatic (choose again)"),
   ];
 }
 
