@@ -2390,6 +2390,7 @@ components:
             state: {enum: [up, draining, down]}
             disks: {type: integer, description: The number of disks whose sizes are summed here. Absent for a peer that has only its data directory.}
             failed_disks: {type: integer, description: Absent if none has a fault.}
+            unavailable_bytes: {type: integer, description: 'The unused capacity of the failed disks, which is not free. Absent if none has a fault.'}
     Disk:
       type: object
       required: [id, peer, peername, state, capacity_bytes, used_bytes, reserved_bytes, files]
@@ -2593,7 +2594,7 @@ components:
         redundancy: {type: object}
         tiers:
           type: array
-          description: What fits with the best protection, and then in addition with each weaker one.
+          description: What fits with the best protection, and then in addition with each weaker one. What fits only because of an outage has its own tier.
           items: {type: object, required: [bytes, tolerated_failures], properties: {bytes: {type: integer}, tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}}}
         message: {type: string}
         limited_by: {type: array, description: The servers or disks that end the first tier while others have space., items: {type: string}}
