@@ -27,6 +27,11 @@ extension PinsetState {
         return shard.coding(scheme) == nil
     }
 
+    /// Whether a shard needs a temporary replica to get the code of an automatic policy.
+    func growsByDecoding(_ shard: ShardRecord) -> Bool {
+        shard.copies.isEmpty && shard.fragmentOf == nil && growsByEncoding(shard)
+    }
+
     /// Whether a placement on these holders would survive a server wherever one on all of them does.
     /// Otherwise a shard would keep both of its forms.
     func preservesSpread(of scheme: ErasureScheme, on targets: [PeerID], for shard: ShardRecord)
@@ -74,7 +79,7 @@ extension PinsetState {
         guard let scheme = largest.redundancy.scheme else {
             return hasTarget(for: largest, lost: [])
         }
-        return encodingTargets(of: largest, as: scheme) != nil
+        return encodingTargets(of: largest, as: scheme) != nil && !encoders(of: largest).isEmpty
     }
 }
 

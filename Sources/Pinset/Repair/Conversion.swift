@@ -109,6 +109,14 @@ extension PinsetState {
         return targets
     }
 
+    /// The holder of a replica encodes from its own disk. That of a fragment decodes one first.
+    func encoders(of shard: ShardRecord) -> [PeerID] {
+        let sources = copier(of: shard) == nil ? files(of: shard).flatMap(\.copies) : shard.copies
+        let able = sources.filter { $0.isGood && peers[$0.peer]?.isUp == true }.map(\.peer)
+        guard growsByDecoding(shard) else { return able }
+        return able.filter { peers[$0]?.growthByteCount ?? 0 >= shard.description.fileByteCount }
+    }
+
     private typealias Plan = (step: Conversion.Step, peers: [PeerID])
 
     private func retirement(of shard: ShardRecord) -> Plan? {
@@ -140,9 +148,6 @@ extension PinsetState {
             return nil
         }
         guard let targets = encodingTargets(of: shard, as: scheme) else { return nil }
-        // The holder of a replica encodes from its own disk.
-        let sources = copier(of: shard) == nil ? files(of: shard).flatMap(\.copies) : shard.copies
-        let able = sources.filter { $0.isGood && peers[$0.peer]?.isUp == true }.map(\.peer)
-        return (.encode(scheme, targets: targets), able)
+        return (.encode(scheme, targets: targets), encoders(of: shard))
     }
 }

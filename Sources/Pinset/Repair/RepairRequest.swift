@@ -128,7 +128,7 @@ extension PinsetState {
 
     private func isGrowth(_ kind: RepairRequest.Kind, of shard: ShardRecord) -> Bool {
         switch kind {
-        case .copy: growsByReplica(shard)
+        case .copy: growsByReplica(shard) || growsByDecoding(shard)
         case .move: false
         case .encode: growsByEncoding(shard)
         }

@@ -127,7 +127,8 @@ extension PinsetState {
         _ request: AllocationRequest, with options: UploadOptions, replacing former: Reservation?
     ) throws(Refusal) -> Reservation {
         let (decision, policy) = try decide(request)
-        try checkProtection(of: decision.chosen, for: request, policy, with: options)
+        try checkProtection(
+            of: decision.chosen, for: request, policy, with: options, replacing: former)
         var kept = KeptDecision(
             logIndex: appliedIndex, logTime: logTime, upload: request.upload,
             shardNumber: request.shardNumber, shardByteCount: request.shardByteCount,

@@ -112,6 +112,24 @@ struct AutomaticRedundancyTests {
         #expect(cluster.state.survey(offline: []).shards.underReplicated == 0)
     }
 
+    @Test mutating func theReplicaBetweenTwoCodesStaysBelowTheLimit() throws {
+        // Each disk can take a fragment of both codes, but not a fragment and a replica.
+        let capacity = Self.shardByteCount * 5 / 4
+        var cluster = try DatasetCluster(servers: "a", disks: 12, version: 10) { _ in capacity }
+        try cluster.addAutomatically("root", ["s"])
+        try cluster.join("b", diskCount: 12, capacity: capacity)
+        for now in [Duration.zero, .seconds(3600)] {
+            if let command = tracker.adaptation(in: cluster.state, at: now) {
+                try cluster.run(command)
+            }
+        }
+        #expect(try cluster.datasetRedundancy?.scheme?.description == "4+4")
+
+        var plans = RepairPlans()
+        #expect(cluster.state.pendingConversions(lost: [], plans: &plans).isEmpty)
+        #expect(cluster.state.growthShortfall?.shardCount == 1)
+    }
+
     @Test func theRepairOfALostReplicaMayExceedTheLimit() throws {
         let capacity = 10 * Self.shardByteCount
         var cluster = try DatasetCluster(servers: "a", disks: 3, version: 10) { _ in capacity }
@@ -133,6 +151,24 @@ struct AutomaticRedundancyTests {
         try cluster.run(.openUpload(id, options))
         let outcome = cluster.log.run(.reserveShard(id, number: 0, byteCount: Self.shardByteCount))
         #expect(outcome.refusal == (isAutomatic ? nil : .weakerPlacement))
+    }
+
+    @Test func theReturnOfAServerDoesNotRefuseAShardThatWasPlacedWithoutIt() throws {
+        var cluster = try DatasetCluster(servers: "abc", disks: 4, version: 10)
+        var options = TestCluster.options("dataset", copies: 2)
+        options.policy = try AllocationPolicy(cluster.state.automaticRedundancy(on: []))
+        options.request = ClaimRequest()
+        options.request?.refusesWeakerPlacement = true
+        let id = Names.upload("long")
+        try cluster.stop([Names.peer("a")])
+        try cluster.run(.openUpload(id, options))
+        try cluster.run(.reserveShard(id, number: 0, byteCount: Self.shardByteCount))
+        try cluster.start([Names.peer("a")])
+
+        let failed = try #require(cluster.state.reservation(id, number: 0)?.peers.first)
+        let outcome = cluster.log.run(.reallocateShard(id, number: 0, excluding: [failed]))
+
+        #expect(outcome.refusal == nil)
     }
 
     /// Version 9 must still place it, so that its log replays.
