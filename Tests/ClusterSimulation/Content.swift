@@ -27,7 +27,7 @@ struct Dataset {
 
     /// Consecutive versions share about a third of their blocks, so most are flat.
     init(family: Int, version: Int) {
-        let blocks = (0..<[8, 3, 10][family]).map { position -> Block in
+        let blocks = (0..<[8, 3, 10][family % 3]).map { position -> Block in
             let values = (0...version).map {
                 Content.hash([UInt64(family), UInt64(position), UInt64($0)])
             }

@@ -24,6 +24,8 @@ struct Counts: CustomStringConvertible {
         case freedPeer
         case offlineDisk, emptiedDisk, addedDisk, retiredDisk, removedDisk, mergedPeer
         case codedWithServerDown, batchedLosses, fullServer, releasedProtection
+        case protectedFromDisk, protectedFromServer, refusedWeakerPlacement, writeDuringOutage
+        case adaptedPolicy, grownShard, postponedGrowth, triedWithoutDisk, triedWithoutServer
     }
 
     private var values: [Kind: Int] = [:]
@@ -80,6 +82,7 @@ extension Counts.Kind {
         case .catalog(.restoreClaims): self = .restoredClaim
         case .catalog(.addTag): self = .addedTag
         case .catalog(.changeDataset): self = .changedDataset
+        case .catalog(.adaptRedundancy): self = .adaptedPolicy
         case .forgetPeer: self = .removedPeer
         case .disk(.remove): self = .removedDisk
         case .disk(.markDamaged): self = .batchedLosses

@@ -6,6 +6,14 @@ import ShardStorage
 
 /// Alters what passes between a production workflow and its adapter.
 extension Mistake {
+    /// The mode in which it is searched for.
+    var mode: Scenario.Mode {
+        switch self {
+        case .staysAtVersion9, .neverAdapts, .acceptsWeakerPlacement, .outageStopsWrites: .automatic
+        default: .explicit
+        }
+    }
+
     /// Whether a scenario reaches the faulty code. The search skips the others.
     func isExposed(by scenario: Scenario) -> Bool {
         switch self {
@@ -26,6 +34,8 @@ extension Mistake {
         case .removesWithoutQuorum, .leavesAtOnce, .neverHandsOver, .votesAfterLoss,
             .believesOldLists, .keepsFormerMember:
             return scenario.hasOperator
+        case .staysAtVersion9: return scenario.growth?.startsAtVersion9 == false
+        case .acceptsWeakerPlacement: return scenario.peerCount > 1
         default: return true
         }
     }

@@ -64,6 +64,10 @@ enum Mistake: String, CaseIterable, Sendable {
     case votesAfterLoss
     case believesOldLists
     case keepsFormerMember
+    case staysAtVersion9
+    case neverAdapts
+    case acceptsWeakerPlacement
+    case outageStopsWrites
 
     var explanation: String {
         switch self {
@@ -133,6 +137,10 @@ enum Mistake: String, CaseIterable, Sendable {
         case .votesAfterLoss: "a member that lost its data votes under its old ID"
         case .believesOldLists: "a member without data trusts a stale member list"
         case .keepsFormerMember: "a removed member keeps its etcd data"
+        case .staysAtVersion9: "the default stays one replica, as in cluster version 9"
+        case .neverAdapts: "automatic policies do not follow the growth of the cluster"
+        case .acceptsWeakerPlacement: "a write beside a full server survives no server"
+        case .outageStopsWrites: "a default code needs all of its fragments for a write"
         }
     }
 }

@@ -4,6 +4,14 @@ import ShardPlanner
 /// The workload and the kinds of faults of one run. Each run omits some, because frequent faults
 /// and features hide the bugs of others.
 struct Scenario {
+    /// Each seed has one run in each mode.
+    enum Mode: String, CaseIterable {
+        /// Every request names a redundancy.
+        case explicit
+        /// None does, no setting is changed, and the cluster grows from one disk.
+        case automatic
+    }
+
     let peerCount: Int
     /// Machines are removed, lost and added.
     let hasOperator: Bool
@@ -12,7 +20,11 @@ struct Scenario {
     let disksRot: Bool
     /// Divides the rate of random faults.
     let calm: Int
-    /// The cluster stays at version 1 until then.
+    /// Multiplies the pauses between disk faults, and between maintenance tasks.
+    let faultSpacing: Int
+    /// Faults end then; what was begun must come to its end.
+    let faultyTime: Int
+    /// The cluster stays at version 1 until then, or at version 9 in the automatic mode.
     let upgradeTime: Int
     /// At 1, peers often run out of space.
     let capacityFactor: Int
@@ -34,18 +46,69 @@ struct Scenario {
     let usesDrafts: Bool
     /// Few, so that the same shards are added, removed and added again.
     let datasets: [Dataset]
+    /// Those that only `Trials` add.
+    let trialDatasets: [Dataset]
+    /// Empty in the automatic mode.
     let redundancies: [Redundancy]
-    /// The disks of each machine; empty if no peer has any.
+    /// The disks that each machine starts with; empty if no peer has any.
     let diskCounts: [Int]
     /// What the peers declare.
     let failureDomain: FailureDomain?
+    /// `nil` in the explicit mode.
+    let growth: GrowthPlan?
 
     var usesDisks: Bool { !diskCounts.isEmpty }
 
-    init(
+    init(_ mode: Mode, seed: UInt64, using random: inout SeededGenerator) {
+        switch mode {
+        case .explicit:
+            self.init(
+                sharingRoots: !seed.isMultiple(of: 2), editing: seed.isMultiple(of: 4),
+                layering: seed.isMultiple(of: 5), withDisks: seed % 9 >= 6,
+                growing: [7, 16, 17].contains(seed % 18), using: &random)
+        case .automatic:
+            self.init(GrowthPlan(using: &random), editing: seed.isMultiple(of: 3), using: &random)
+        }
+    }
+
+    private init(_ plan: GrowthPlan, editing: Bool, using random: inout SeededGenerator) {
+        func draw(_ count: Int) -> Int { Int.random(in: 0..<count, using: &random) }
+        growth = plan
+        peerCount = plan.servers.count
+        hostCount = plan.servers.count
+        zones = plan.servers.map { _ in nil }
+        diskCounts = plan.servers.map { $0.diskTimes.count { $0 == 0 } }
+        failureDomain = .disk
+        redundancies = []
+        upgradeTime = plan.startsAtVersion9 ? 30_000 + draw(50_000) : 0
+        faultyTime = 100_000
+        // Only while all members are up is new data promised anything.
+        calm = [4, 8, 16][draw(3)]
+        faultSpacing = [2, 4, 8][draw(3)]
+        isBalancing = draw(3) == 0
+        disksRot = draw(4) == 0
+        usesDrafts = editing
+        usesBases = true
+        usesLayers = false
+        datasets = (0..<3).flatMap { family in (0..<3).map { Dataset(family: family, version: $0) }
+        }
+        trialDatasets = [Dataset(family: 4, version: 0), Dataset(family: 7, version: 0)]
+        capacityFactor = 1
+        hasOperator = false
+        isGrowing = false
+        changesLabels = false
+        usesAllocations = false
+        sharesRoots = false
+    }
+
+    private init(
         sharingRoots: Bool, editing: Bool, layering: Bool, withDisks: Bool, growing: Bool,
         using random: inout SeededGenerator
     ) {
+        growth = nil
+        trialDatasets = []
+        faultSpacing = 1
+        faultyTime = 90_000
         isGrowing = growing
         usesDrafts = editing
         usesLayers = layering

@@ -54,7 +54,7 @@ extension SimulatedClient {
 
     private func addClaim(on root: CID) async throws {
         let (name, owner) = pickClaimant()
-        let redundancy = world.pick(world.scenario.redundancies)
+        let redundancy = world.truth.chosenByUser(world.pick(world.scenario.redundancies))
         var options = UploadOptions(
             name: name,
             policy: try AllocationPolicy(redundancy, userAllocations: allocations(for: redundancy)),

@@ -24,6 +24,13 @@ final class SimulatedClient {
                 try await attempt { try await add() }
                 world.provokeOutage()
             }
+            // A growing cluster needs new data at each of its sizes.
+            while world.scenario.growth != nil, world.isFaulty {
+                if world.truth.hasDisks {
+                    try await attempt { try await runJob() }
+                }
+                try await tasks.sleep(world.random(10...8000), "next job")
+            }
             for _ in 0..<world.random(5...12) where world.isFaulty {
                 try await attempt { try await runJob() }
                 try await tasks.sleep(world.random(10...8000), "next job")
@@ -45,7 +52,10 @@ final class SimulatedClient {
             try await perform(.removeRoot(root, until: undoDeadline))
             try await tasks.sleep(world.random(0...15_000), "undo")
             try await perform(.restoreRoot(root))
-        case 2, 3, 7: try await update(root, to: world.pick(world.scenario.redundancies))
+        case 2 where world.scenario.redundancies.isEmpty: try await perform(.unpin(root))
+        case 2, 3, 7:
+            guard !world.scenario.redundancies.isEmpty else { return try await add() }
+            try await update(root, to: world.pick(world.scenario.redundancies))
         case 4, 5:
             world.provokeRemoval(ofRoot: root)
             try await tasks.call(world.anyAddress(), "get", timeout: 3000) {
@@ -123,7 +133,8 @@ final class SimulatedClient {
             ? world.truth.allRoots.map(\.root)
             : world.truth.versions(named: name, owner: nil).map(\.root)
         let hasBase = world.scenario.usesBases && !versions.isEmpty && world.random(0...5) > 0
-        let redundancy = world.pick(world.scenario.redundancies)
+        let choices = world.scenario.redundancies
+        let redundancy = choices.isEmpty ? nil : world.pick(choices)
         if world.scenario.usesLayers, world.random(0...9) > 0,
             let request = makeRequestForNextVersion(dataset)
         {
@@ -131,7 +142,7 @@ final class SimulatedClient {
         }
         return SimulatedUploads.Request(
             dataset: dataset, name: name, owner: owner, redundancy: redundancy,
-            allocations: allocations(for: redundancy),
+            allocations: redundancy.map(allocations(for:)) ?? [],
             base: hasBase ? world.pick(versions) : nil,
             declaresLength: !hasBase && world.random(0...1) == 0,
             lifetime: world.random(0...5) == 0 ? world.random(10_000...40_000) : nil)

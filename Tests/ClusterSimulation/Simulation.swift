@@ -13,6 +13,9 @@ struct Simulation: ParsableCommand {
     @Option(help: "The first seed.")
     var from: UInt64 = 1
 
+    @Option(help: "Run each seed only in this mode, instead of both.")
+    var mode: Scenario.Mode?
+
     @Option(help: "A deliberate error, or all of them; --help-mistakes lists them.")
     var mistake: String?
 
@@ -25,7 +28,7 @@ struct Simulation: ParsableCommand {
     @Flag(help: "List the deliberate errors.")
     var helpMistakes = false
 
-    /// In so many runs, everything that can happen does.
+    /// With so many seeds in both modes, everything that can happen does.
     private static let telling = 200
 
     func run() throws {
@@ -60,19 +63,23 @@ struct Simulation: ParsableCommand {
         var traces = Trace()
         var hasFailed = false
         for seed in from..<from + UInt64(seeds) {
-            let run = Run(seed: seed, isTraced: trace)
-            if let finding = run.finding {
-                print("seed \(seed): \(finding)")
-                print("again: Scripts/swift-release run ClusterSimulation --from \(seed) --trace")
-                guard keepGoing else { throw ExitCode.failure }
-                hasFailed = true
+            for mode in mode.map({ [$0] }) ?? Scenario.Mode.allCases {
+                let run = Run(seed: seed, mode: mode, isTraced: trace)
+                if let finding = run.finding {
+                    print("seed \(seed), \(mode): \(finding)")
+                    print(
+                        "again: Scripts/swift-release run ClusterSimulation --from \(seed) "
+                            + "--mode \(mode) --trace")
+                    guard keepGoing else { throw ExitCode.failure }
+                    hasFailed = true
+                }
+                total += run.counts
+                traces.add(run.trace)
             }
-            total += run.counts
-            traces.add(run.trace)
         }
         print("\(seeds) seeds from \(from) on: \(total); trace \(String(traces.value, radix: 16))")
         if hasFailed { throw ExitCode.failure }
-        if seeds >= Self.telling, !total.missing.isEmpty {
+        if seeds >= Self.telling, mode == nil, !total.missing.isEmpty {
             let missing = total.missing.map(\.rawValue).joined(separator: ", ")
             print("nothing was checked of what never happened: \(missing)")
             throw ExitCode.failure
@@ -80,14 +87,19 @@ struct Simulation: ParsableCommand {
     }
 }
 
+extension Scenario.Mode: ExpressibleByArgument {}
+
 /// One seed from begin to end.
 struct Run {
     let finding: String?
     let counts: Counts
     let trace: Trace
 
-    init(seed: UInt64, mistake: Mistake? = nil, isTraced: Bool = false) {
-        let world = World(seed: seed, mistake: mistake, isTraced: isTraced)
+    init(
+        seed: UInt64, mode: Scenario.Mode = .explicit, mistake: Mistake? = nil,
+        isTraced: Bool = false
+    ) {
+        let world = World(seed: seed, mode: mode, mistake: mistake, isTraced: isTraced)
         world.run()
         finding = world.findings.first
         counts = world.counts
@@ -99,11 +111,10 @@ struct Run {
         of mistake: Mistake, from first: UInt64 = 1, limit: Int, isTraced: Bool = false
     ) -> (seed: UInt64, finding: String)? {
         for seed in first..<first + UInt64(limit)
-        where mistake.isExposed(by: World(seed: seed).scenario) {
-            guard let finding = Run(seed: seed, mistake: mistake, isTraced: isTraced).finding else {
-                continue
-            }
-            if let other = Run(seed: seed).finding {
+        where mistake.isExposed(by: World(seed: seed, mode: mistake.mode).scenario) {
+            let run = Run(seed: seed, mode: mistake.mode, mistake: mistake, isTraced: isTraced)
+            guard let finding = run.finding else { continue }
+            if let other = Run(seed: seed, mode: mistake.mode).finding {
                 print("seed \(seed) fails without \(mistake.rawValue), too: \(other)")
                 continue
             }

@@ -70,6 +70,7 @@ extension World {
         case .updateClaims(let ids, _, _), .removeClaims(let ids, _, _), .restoreClaims(let ids):
             ids.contains(claim.id)
         case .addTag(let id, _): claim.id == id
+        case .adaptRedundancy: claim.options.policy.redundancy.isAutomatic
         case .removeTag(let dataset, _), .changeDataset(let dataset, _),
             .renameDataset(let dataset, _), .transferDataset(let dataset, _),
             .removeDataset(let dataset, _):

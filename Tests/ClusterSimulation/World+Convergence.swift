@@ -39,8 +39,10 @@ extension World {
             "shard \($0) is lost although its machine is back"
         }
         unrest += findNeedlesslyUnavailableStacks(lost: Set(lost))
+        unrest += growth?.findUnrest() ?? []
         // Redundancy, indexes and compaction need readable data and enough hosts.
-        guard lost.isEmpty, truth.members.count >= 3 else { return unrest }
+        guard unrest.isEmpty, lost.isEmpty, truth.members.count >= 3 || scenario.growth != nil
+        else { return unrest }
         guard truth.savedPins.flatMap({ policies(of: $0.record) }).allSatisfy(isSatisfiable) else {
             return []
         }

@@ -16,7 +16,7 @@ extension World {
         case .sealShard(let id, _, _, _), .sealFragments(let id, _, _):
             if truth.upload(id)?.lease != nil { handovers.withShards.insert(id) }
         case .lease(.open(let id, let options, _)), .openUpload(let id, let options):
-            guard options.purpose == .content, options.request == nil,
+            guard options.purpose == .content, options.request?.isEdit != true,
                 let previous = options.sources.first
             else { break }
             handovers.successors[previous] = id

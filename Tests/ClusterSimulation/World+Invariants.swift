@@ -107,7 +107,8 @@ extension World {
     // MARK: Roots
 
     func blocks(ofRoot root: CID) -> [Block] {
-        scenario.datasets.first { $0.root == root }?.blocks ?? edits.dataset.blocks[root] ?? []
+        let added = (scenario.datasets + scenario.trialDatasets).first { $0.root == root }
+        return added?.blocks ?? edits.dataset.blocks[root] ?? []
     }
 
     /// Every pinned or restorable root is recorded, and each of its layouts is complete.

@@ -37,7 +37,8 @@ extension World {
                 peer.performPersistently(.undrainPeer(peer.id)) { _ in }
             }
             for record in records
-            where record.storesShards && record.capacityByteCount != Self.ampleByteCount
+            where hasAmpleSpace && record.storesShards
+                && record.capacityByteCount != Self.ampleByteCount
                 && (peer.storesShards || !record.isMember)
             {
                 peer.performPersistently(.setCapacity(record.peer, byteCount: Self.ampleByteCount))

@@ -7,10 +7,7 @@ import ShardPlanner
 ///
 /// Peers run the production workflows through the adapters in `Adapters`. Times are in milliseconds.
 final class World {
-    /// Faults end then; what was begun must come to its end.
-    private static let faultyTime = 90_000
     private static let patience = 400_000
-    private static let clientCount = 4
     /// The capacity of every holder after the faults.
     static let ampleByteCount = 1 << 36
 
@@ -56,6 +53,12 @@ final class World {
     private(set) var editors: [SimulatedEditor] = []
     private(set) lazy var edits = EditOracle(in: self)
     private(set) lazy var policies = PolicyOracle(in: self)
+    // These three exist only in the automatic mode.
+    private(set) var newData: NewDataOracle?
+    private(set) var growth: GrowthOracle?
+    private(set) var trials: Trials?
+    /// By peer, the disks that the operator replaces after the faults if they were removed.
+    private(set) var keptDiskCounts: [Int] = []
     /// Proposals of crashed peers that reach the log while their next process recovers its disk.
     private var heldCommands: [Int: [SimulatedVoters.Content]] = [:]
     var cutLinks: Set<Set<Int>> = []
@@ -82,20 +85,22 @@ final class World {
         let command: Command
     }
 
-    init(seed: UInt64, mistake: Mistake? = nil, isTraced: Bool = false) {
+    init(seed: UInt64, mode: Scenario.Mode, mistake: Mistake? = nil, isTraced: Bool = false) {
         self.mistake = mistake
         self.isTraced = isTraced
         var generator = SeededGenerator(seed: seed)
-        let scenario = Scenario(
-            sharingRoots: !seed.isMultiple(of: 2), editing: seed.isMultiple(of: 4),
-            layering: seed.isMultiple(of: 5), withDisks: seed % 9 >= 6,
-            growing: [7, 16, 17].contains(seed % 18), using: &generator)
+        let scenario = Scenario(mode, seed: seed, using: &generator)
         self.scenario = scenario
         random = generator
         hosts = (0..<scenario.peerCount).map { $0 % scenario.hostCount }
         for machine in 0..<scenario.peerCount { addPeer(on: machine) }
         peers[0].isFounder = true
-        for number in 0..<Self.clientCount {
+        if mode == .automatic {
+            newData = NewDataOracle(in: self)
+            growth = GrowthOracle(in: self)
+            trials = Trials(in: self)
+        }
+        for number in 0..<(mode == .automatic ? 2 : 4) {
             clients.append(SimulatedClient(number, in: self))
             if scenario.usesDrafts { editors.append(SimulatedEditor(in: self)) }
         }
@@ -103,14 +108,7 @@ final class World {
 
     /// Runs to the end: all is at rest and as promised, or something is found.
     func run() {
-        for peer in peers {
-            // The cluster grows from one peer.
-            let latest =
-                scenario.hasOperator
-                ? [0, 3000, 5000].dropFirst(peer.number).first ?? 25_000 : 3000
-            let time = scenario.isAddedLater(peer.machine) ? 25_000...60_000 : 0...latest
-            after(random(time), "power on") { peer.start() }
-        }
+        if let plan = scenario.growth { scheduleGrowth(by: plan) } else { schedulePowerOn() }
         voters.beat()
         for client in clients { after(random(500...3000), "client") { client.begin() } }
         for editor in editors { after(random(500...3000), "editor") { editor.begin() } }
@@ -121,10 +119,10 @@ final class World {
         if scenario.usesDisks {
             after(12_000, "disk fault") { [unowned self] in self.provokeDiskFault() }
         }
-        if scenario.isGrowing {
+        if scenario.isGrowing || scenario.growth != nil {
             after(20_000, "maintenance") { [unowned self] in self.provokeMaintenance() }
         }
-        after(Self.faultyTime, "heal") { [unowned self] in self.heal() }
+        after(scenario.faultyTime, "heal") { [unowned self] in self.heal() }
         while findings.isEmpty, let event = queue.next() {
             now = event.time
             counts.add(.event)
@@ -136,8 +134,20 @@ final class World {
         for peer in peers { peer.crash() }
         for client in clients { client.tasks.kill() }
         for editor in editors { editor.tasks.kill() }
+        trials?.tasks.kill()
         executor.drain()
         queue.removeAll()
+    }
+
+    private func schedulePowerOn() {
+        for peer in peers {
+            // The cluster grows from one peer.
+            let latest =
+                scenario.hasOperator
+                ? [0, 3000, 5000].dropFirst(peer.number).first ?? 25_000 : 3000
+            let time = scenario.isAddedLater(peer.machine) ? 25_000...60_000 : 0...latest
+            after(random(time), "power on") { peer.start() }
+        }
     }
 
     func report(_ finding: String) {
@@ -241,6 +251,7 @@ final class World {
         let memberCount = truth.members.count
         let applied = mistake?.alter(proposed, in: truth) ?? proposed
         weakening.prepare(for: proposed)
+        newData?.prepare(for: proposed)
         let (outcome, effects) = truth.apply(applied, requestID: id, logTime: time, logIndex: index)
         trace.add(id, at: index, isRefused: outcome.refusal != nil)
         if isTraced { print("\(now) log \(index) \(proposed) -> \(outcome)") }
@@ -250,7 +261,9 @@ final class World {
         if scenario.usesDrafts { edits.check(after: outcome.refusal == nil ? command : nil) }
         let changes = ChangeSet(effects)
         weakening.check(after: proposed, changing: changes.shards)
+        newData?.check(after: proposed, refusal: outcome.refusal)
         if outcome.refusal == nil {
+            growth?.check(after: proposed, changing: changes.shards)
             if scenario.usesDrafts { policies.check(after: command, changing: changes.shards) }
             if let acceptsLoss = command.acceptsLoss {
                 // An index does not keep a peer in the cluster, because it is rebuilt from the data.
@@ -345,20 +358,26 @@ final class World {
         // Peers have the numbers below 64.
         let disk = SimulatedHolder(
             63 + diskCount, name: "disk \(diskCount)", of: peer,
-            capacityByteCount: isFaulty ? randomCapacity(on: peer.machine) : Self.ampleByteCount)
+            capacityByteCount: hasAmpleSpace
+                ? Self.ampleByteCount : randomCapacity(on: peer.machine))
         holdersByID[disk.id] = disk
         peer.disks.append(disk)
     }
 
     private func randomCapacity(on machine: Int) -> Int {
+        if let plan = scenario.growth { return plan.capacityByteCount(using: &random) }
         let factor = scenario.isAddedLater(machine) ? 8 : scenario.capacityFactor
         return random(12...90) * factor * Block.fullByteCount
     }
 
     // MARK: The end of faults
 
+    /// Whether the operator gives every holder `ampleByteCount`.
+    var hasAmpleSpace: Bool { trials?.providesSpace ?? !isFaulty }
+
     private func heal() {
         isFaulty = false
+        if scenario.growth != nil { keptDiskCounts = peers.map(\.disks.count) }
         cutLinks = []
         for peer in peers {
             peer.reachesLog = true
@@ -369,13 +388,16 @@ final class World {
             if peer.presence == .here, !peer.isRunning { peer.start() }
         }
         after(15_000, "operator") { [unowned self] in tidyUp() }
-        after(20_000, "look for rest") { [unowned self] in lookForRest() }
+        after(20_000, "look for rest") { [unowned self] in
+            guard let trials else { return lookForRest(until: scenario.faultyTime + Self.patience) }
+            trials.begin { [unowned self] in lookForRest(until: now + Self.patience) }
+        }
     }
 
     /// Waits for convergence, removes every root, and waits for empty disks.
-    private func lookForRest() {
+    private func lookForRest(until deadline: Int) {
         let unrest = findUnrest()
-        let isOver = now >= Self.faultyTime + Self.patience
+        let isOver = now >= deadline
         if unrest.isEmpty || isOver {
             presentPeers.forEach(checkState)
             checkEverything()
@@ -392,6 +414,6 @@ final class World {
             for root in truth.allRoots { anyPeer()?.perform(.unpin(root.root)) { _ in } }
         }
         if isOver { return report("no rest: \(unrest.joined(separator: "; "))") }
-        after(5000, "look for rest") { [unowned self] in lookForRest() }
+        after(5000, "look for rest") { [unowned self] in lookForRest(until: deadline) }
     }
 }

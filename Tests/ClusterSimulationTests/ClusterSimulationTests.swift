@@ -25,6 +25,18 @@ struct ClusterSimulationTests {
         #expect(run.counts[.offlineDisk] > 0 && run.counts[.commit] > 0)
     }
 
+    @Test(arguments: [2, 5] as [UInt64])
+    func dataIsProtectedByDefaultWhileTheClusterGrows(seed: UInt64) {
+        let run = Run(seed: seed, mode: .automatic)
+        #expect(run.finding == nil)
+        #expect(run.counts[.protectedFromDisk] > 0 && run.counts[.grownShard] > 0)
+    }
+
+    @Test func aDefaultOfOneReplicaIsCaught() throws {
+        let caught = try #require(Run.firstCatch(of: .staysAtVersion9, limit: 5))
+        #expect(caught.finding.contains("with 1 replica does not survive the loss of"))
+    }
+
     @Test func aMissingFenceIsCaught() {
         #expect(
             Run.firstCatch(of: .skipsFence, limit: 10)?.finding.contains("continued it") == true)

@@ -68,6 +68,7 @@ final class SimulatedDelivery: Adapter {
             coordinator: peer.id, streams: streams.map(\.target), sequel: sequel)
         var events: [Event] = [.start]
         while !isCancelled {
+            if !daemon.unreachable.isEmpty { world.newData?.noteFailedTransfer(at: place) }
             let actions = events.flatMap {
                 machine.step($0, in: peer.state, unreachable: daemon.unreachable)
             }
@@ -112,6 +113,7 @@ final class SimulatedDelivery: Adapter {
             if world.mistake == .forgesReceipt, let target = world.holder(send.target.peer) {
                 return .stored(target.receipt(for: send.file, generation: 0))
             }
+            world.newData?.noteFailedTransfer(at: place)
             switch result {
             case .failure(.timeout), .failure(.disconnected): return .peerFailed(send.target.peer)
             default: return .sendFailed(send.target.peer)

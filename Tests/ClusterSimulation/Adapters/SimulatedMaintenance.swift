@@ -6,15 +6,20 @@ import ShardPlanner
 final class SimulatedMaintenance: Adapter {
     unowned let daemon: SimulatedDaemon
     private var leases = LeaseTracker(gracePeriod: SimulatedDaemon.gracePeriod)
+    private var growth = GrowthTracker(settlingPeriod: GrowthPlan.settlingPeriod)
 
     init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
 
     func start() {
         tasks.every(4000, "housekeeping") { [self] in
             let expiries = leases.expiries(in: peer.state, at: .milliseconds(world.now))
+            let adaptation = growth.adaptation(in: peer.state, at: .milliseconds(world.now))
             guard peer.state.firstPeerUp == peer.id else { return }
             try await proposePeriodicCommands()
             for command in expiries { try await daemon.perform(command) }
+            if let adaptation, world.mistake != .neverAdapts {
+                try await daemon.perform(adaptation)
+            }
         }
         tasks.every(8000, "backfill") { [self] in
             if peer.state.firstPeerUp == peer.id, world.mistake != .neverBackfills {
@@ -27,11 +32,9 @@ final class SimulatedMaintenance: Adapter {
     }
 
     private func proposePeriodicCommands() async throws {
-        if peer.state.clusterVersion < ClusterVersion.newest,
-            world.now >= world.scenario.upgradeTime
-        {
+        if peer.state.clusterVersion < world.dueVersion {
             try await daemon.perform(
-                .activateVersion(ClusterVersion.newest, members: peer.state.members.map(\.peer)))
+                .activateVersion(world.dueVersion, members: peer.state.members.map(\.peer)))
         }
         for root in peer.state.rootsWithReplacedLayouts {
             try await daemon.perform(.releaseReplacedLayouts(root))

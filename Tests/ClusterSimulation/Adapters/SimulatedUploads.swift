@@ -10,7 +10,8 @@ final class SimulatedUploads: Adapter {
         let dataset: Dataset
         let name: String
         let owner: String?
-        let redundancy: Redundancy
+        /// `nil` for the default.
+        let redundancy: Redundancy?
         let allocations: [PeerID]
         let base: CID?
         let declaresLength: Bool
@@ -144,16 +145,25 @@ final class SimulatedUploads: Adapter {
         -> SimulatedSession.Plan
     {
         let isUpgraded = peer.state.clusterVersion >= 2
-        guard isUpgraded || request.redundancy.scheme == nil else {
+        guard isUpgraded || request.redundancy?.scheme == nil else {
             throw Failure.refused(.badArgument("erasure coding requires cluster version 2"))
         }
+        let state = peer.state
+        let redundancy =
+            request.redundancy.map(state.chosenByUser)
+            ?? world.defaultRedundancy(of: request.name, in: state)
         var options = UploadOptions(
             name: request.name,
-            policy: try AllocationPolicy(request.redundancy, userAllocations: request.allocations),
+            policy: try AllocationPolicy(redundancy, userAllocations: request.allocations),
             shardLimitByteCount: Dataset.shardLimitByteCount, coordinator: peer.id,
             expireAt: request.lifetime.map { peer.time(in: $0) },
             expectedByteCount: request.declaresLength ? request.dataset.blocks.fileByteCount : nil)
         options.owner = request.owner
+        if request.redundancy == nil {
+            options.request = ClaimRequest()
+            options.request?.refusesWeakerPlacement = world.refusesWeakerPlacement
+            options = state.bindingDataset(options)
+        }
         options.sources = predecessor.map { [$0] } ?? []
         var reusable = BlockIndex()
         if isUpgraded, let root = request.base, let layout = peer.state.root(root)?.upload {
@@ -170,7 +180,9 @@ final class SimulatedUploads: Adapter {
             world.provokeRemoval(ofRoot: root)
         }
         var plan = CommitMachine.Plan(upload: world.makeUploadID(), options: options)
-        plan.intent = AddIntent(by: request.owner)
+        plan.intent =
+            request.redundancy == nil ? AddIntent(requesting: nil) : AddIntent(by: request.owner)
+        world.newData?.noteAdd(plan.upload, to: request.name, in: state)
         return SimulatedSession.Plan(commit: plan, reusable: reusable)
     }
 }

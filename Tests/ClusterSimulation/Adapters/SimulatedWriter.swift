@@ -97,7 +97,9 @@ final class SimulatedWriter: Adapter {
         case .requireVersion(let version, let feature):
             if peer.state.clusterVersion < version { throw Failure.refused(.badArgument(feature)) }
         case .synchronizeClock: try await tasks.sleep(world.random(0...20), "read clocks")
-        case .wait(let duration): try await tasks.sleep(duration.inMilliseconds, "wait")
+        case .wait(let duration):
+            world.growth?.checkMayWait(for: peer.state.shards(ofUpload: upload), in: peer.state)
+            try await tasks.sleep(duration.inMilliseconds, "wait")
         case .startWriter(let number, let mode): files.start(number: number, mode: mode)
         case .reserveSpool: try await daemon.disk("reserve the spool", needsSpace: true)
         case .closeFile(let number, let shard): try await files.close(number: number, as: shard)

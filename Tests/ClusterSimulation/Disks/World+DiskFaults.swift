@@ -10,7 +10,9 @@ extension World {
 
     func provokeDiskFault() {
         guard isFaulty else { return }
-        after(random(1000...6000), "disk fault") { [unowned self] in provokeDiskFault() }
+        after(random(1000...6000) * scenario.faultSpacing, "disk fault") { [unowned self] in
+            provokeDiskFault()
+        }
         let peer = anyAddress()
         guard truth.clusterVersion >= 4, !peer.disks.isEmpty else { return merge(peer) }
         let disk = pick(peer.disks)
@@ -32,7 +34,8 @@ extension World {
     func replaceDisks() {
         for peer in presentPeers where !peer.storesShards {
             let usable = peer.disks.count { !$0.isAttached || truth.peer($0.id) != nil }
-            for _ in min(usable, Self.leastDiskCount)..<Self.leastDiskCount { addDisk(to: peer) }
+            let wanted = scenario.growth == nil ? Self.leastDiskCount : keptDiskCounts[peer.number]
+            for _ in min(usable, wanted)..<wanted { addDisk(to: peer) }
         }
     }
 

@@ -20,14 +20,8 @@ extension World {
 
     /// The shard that a command is about to seal for a client, and the strength that it requires.
     func pendingSeal(by command: Command) -> (shard: CID, strength: Int)? {
-        let seal: (upload: UploadID, number: Int, shard: CID)
-        switch command {
-        case .sealShard(let id, let number, let shard, _): seal = (id, number, shard.cid)
-        case .sealFragments(let id, let number, let coded): seal = (id, number, coded.shard.cid)
-        case .catalog(.sealLastShard(let last)): return pendingSeal(by: last.plainCommand)
-        default: return nil
-        }
-        guard let options = truth.upload(seal.upload)?.options, truth.shard(seal.shard) == nil
+        guard let seal = command.seal, let options = truth.upload(seal.place.upload)?.options,
+            truth.shard(seal.shard) == nil
         else { return nil }
         return (seal.shard, options.policy.redundancy.requiredStrength)
     }
@@ -52,6 +46,20 @@ extension World {
             if disk.disk.files[copy] == nil {
                 report("\(disk.name) is online, and lists the missing file \(held.shard) as intact")
             }
+        }
+    }
+}
+
+extension Command {
+    /// The shard that the command seals, if any.
+    var seal: (place: Place, shard: CID)? {
+        switch self {
+        case .sealShard(let id, let number, let shard, _):
+            (Place(upload: id, number: number), shard.cid)
+        case .sealFragments(let id, let number, let coded):
+            (Place(upload: id, number: number), coded.shard.cid)
+        case .catalog(.sealLastShard(let last)): last.plainCommand.seal
+        default: nil
         }
     }
 }

@@ -19,7 +19,9 @@ final class PolicyOracle {
         notePeaks(of: shards, after: command)
         let previous = redundancy
         redundancy = truth.editedDatasetID.flatMap(truth.dataset)?.policy.redundancy
-        if previous != nil, redundancy != nil, redundancy != previous, !mayChangePolicy(command) {
+        if let previous, let redundancy, redundancy != previous, !mayChangePolicy(command),
+            !isGrowth(from: previous, to: redundancy, by: command)
+        {
             world.report("the dataset's redundancy was changed implicitly by \(command)")
         }
         switch command {
@@ -65,12 +67,23 @@ final class PolicyOracle {
         }
     }
 
+    /// Any write raises an automatic single replica, but only housekeeping changes the others.
+    private func isGrowth(from old: Redundancy, to new: Redundancy, by command: Command) -> Bool {
+        guard old.isAutomatic, new.isAutomatic, new.maximumFactor >= old.maximumFactor else {
+            return false
+        }
+        if case .catalog(.adaptRedundancy) = command { return true }
+        return old == .unprotected
+    }
+
     /// Every shard of an acknowledged version or write has had the minimum of its request.
     private func checkMinimum(of upload: UploadID) {
         guard let options = truth.upload(upload)?.options, options.request?.isEdit == true else {
             return
         }
-        let required = options.policy.redundancy.requiredStrength
+        // The stored shards of an automatic policy follow later.
+        let redundancy = options.policy.redundancy
+        let required = redundancy.isAutomatic ? 1 : redundancy.requiredStrength
         for cid in truth.shardCIDs(ofUpload: upload.stackID) + truth.shardCIDs(ofUpload: upload)
         where peaks[cid] ?? 0 < required {
             world.report("upload \(upload) was acknowledged with shard \(cid) below its minimum")

@@ -82,9 +82,10 @@ final class SimulatedEditor {
 
     /// Like `dataset set`, or like `pin update` of the newest version.
     private func changePolicy(through peer: SimulatedPeer) {
-        guard peer.isReady, let id = world.truth.editedDatasetID else { return }
+        guard peer.isReady, let id = world.truth.editedDatasetID, let redundancy = anyRedundancy()
+        else { return }
         var change = DatasetChange()
-        change.pin = PinChange(setting: anyRedundancy())
+        change.pin = PinChange(setting: redundancy)
         if world.random(0...1) == 0, let newest = world.truth.editedVersion {
             peer.perform(.catalog(.updateClaims([newest.id], change.pin, mayRemove: true))) { _ in }
         } else {
@@ -92,8 +93,9 @@ final class SimulatedEditor {
         }
     }
 
-    private func anyRedundancy() -> Redundancy {
-        world.scenario.redundancies[world.random(0...world.scenario.redundancies.count - 1)]
+    /// `nil` in the automatic mode.
+    private func anyRedundancy() -> Redundancy? {
+        world.scenario.redundancies.isEmpty ? nil : world.pick(world.scenario.redundancies)
     }
 
     private func makeRequest(redundancyOneIn odds: Int = 25) -> EditRequest {

@@ -11,18 +11,23 @@ final class SimulatedEdits: Adapter {
 
     private var dataset: EditedDataset { world.edits.dataset }
 
-    /// Like `UploadMaker`. Each peer has another default redundancy.
+    /// Like `UploadMaker`. In the explicit mode, each peer has another default redundancy.
     func options(draft: String?, requesting requested: Redundancy? = nil) throws -> UploadOptions {
         let (state, defaults) = (peer.state, world.scenario.redundancies)
         let current = state.editedDatasetID.flatMap(state.dataset).flatMap(state.redundancy)
+        let inherited =
+            defaults.isEmpty
+            ? world.defaultRedundancy(of: EditedDataset.name, in: state)
+            : current ?? state.chosenByUser(defaults[peer.number % defaults.count])
         var options = UploadOptions(
             name: EditedDataset.name,
-            policy: try AllocationPolicy(
-                requested ?? current ?? defaults[peer.number % defaults.count]),
+            policy: try AllocationPolicy(requested.map(state.chosenByUser) ?? inherited),
             shardLimitByteCount: Dataset.shardLimitByteCount, coordinator: peer.id)
         options.request = ClaimRequest()
         options.request?.draft = draft
         options.request?.isEdit = state.clusterVersion >= 4
+        options.request?.refusesWeakerPlacement =
+            world.refusesWeakerPlacement && state.clusterVersion >= 8
         options = state.bindingDataset(options)
         guard draft != nil else { return options }
         return state.deferringOptions(options, intent: AddIntent(requesting: requested))
@@ -164,7 +169,7 @@ final class SimulatedEdits: Adapter {
 }
 
 extension AddIntent {
-    fileprivate init(requesting redundancy: Redundancy?) {
+    init(requesting redundancy: Redundancy?) {
         self.init(
             isAdmin: true, setsReplicationMin: redundancy != nil,
             setsReplicationMax: redundancy != nil)

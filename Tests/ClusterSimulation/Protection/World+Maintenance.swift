@@ -4,13 +4,16 @@ import Pinset
 extension World {
     func provokeMaintenance() {
         guard isFaulty else { return }
-        after(random(3000...9000), "maintenance") { [unowned self] in provokeMaintenance() }
+        after(random(3000...9000) * scenario.faultSpacing, "maintenance") { [unowned self] in
+            provokeMaintenance()
+        }
         let peer = anyAddress()
         guard peer.isReady, !peer.disks.isEmpty else { return }
         switch random(0...3) {
         case 0: stopHost(of: peer)
         case 1: fill(peer)
-        case 2:
+        // Undetected damage and a removal together would exceed any redundancy.
+        case 2 where !scenario.disksRot:
             fill(peer)
             retire(pick(peer.disks), isDead: false)
         default: convertSomeRoot()
@@ -33,7 +36,7 @@ extension World {
     }
 
     private func convertSomeRoot() {
-        guard !truth.allRoots.isEmpty else { return }
+        guard !truth.allRoots.isEmpty, !scenario.redundancies.isEmpty else { return }
         let change = PinChange(setting: pick(scenario.redundancies))
         let admin = PinCaller(token: nil, isAdmin: true)
         anyPeer()?.perform(.updatePin(pick(truth.allRoots).root, change, by: admin)) { _ in }
