@@ -24,8 +24,8 @@ from bench import Bench
 from calls import bearer, call, with_token
 from uploads.checks_resume import Resumable
 from client import DONE, PARTIAL, Client
-from cluster import Cluster, copies, dataset, entries
-from cluster_version import RELEASES, expect_newest_version
+from cluster import Cluster, copies, dataset, entries, expect_in_time
+from cluster_version import RELEASES, active_version, expect_newest_version
 from daemon import eventually, expect
 from forms import Entry, Form, add, random_bytes
 from release_features import LIFETIME
@@ -38,6 +38,11 @@ ADMIN_TOKEN = 'admin-token-of-the-release-fixtures'
 SHARDING = {'shard_size': 5000, 'chunker': 'size-2000'}
 SENT_BYTES = 9000
 LISTINGS = ('/allocations', '/allocations?filter=unpinning', '/tokens')
+ONE_REPLICA = {'replicas_min': 1, 'replicas_max': 1}
+# The fields of a listed pin, version or policy that follow from its redundancy.
+PLACEMENT_FIELDS = {
+    'allocations', 'redundancy', 'replication_factor_max', 'replication_factor_min', 'shards_by_peer', 'stored_bytes',
+    'tolerated_failures', 'unique_bytes'}
 
 
 def as_holder_of(daemon, token):
@@ -146,9 +151,39 @@ def differs(old, new):
     return old != new
 
 
+def without_single_placements(value):
+    """A copy of a listing that omits the placement of whatever has one replica."""
+    if isinstance(value, list):
+        return [without_single_placements(item) for item in value]
+    if not isinstance(value, dict):
+        return value
+    is_single = value.get('replication_factor_max') == 1 or value.get('redundancy') == ONE_REPLICA
+    return {
+        key: without_single_placements(item) for key, item in value.items()
+        if not (is_single and key in PLACEMENT_FIELDS)}
+
+
+def await_protection(daemon):
+    """Waits until every version and draft is healthy, and no version or policy has one replica."""
+    def find():
+        versions, catalog, drafts = map(daemon.api.get_lines, ('/datasets', '/catalog', '/drafts'))
+        policies = [entry['policy'] for entry in catalog]
+        pending = [item for item in versions + policies if item.get('redundancy') == ONE_REPLICA]
+        pending += [item for item in versions + drafts if item['health'] != 'healthy' or item.get('converting_shards')]
+        return f'this is not protected: {pending[0]}' if pending else None
+    expect_in_time(find)
+
+
 def expect_listings(daemon, manifest):
-    """Every field that the release reported must have the same value. New fields are allowed."""
-    for path, saved in manifest['listings'].items():
+    """Every field that the release reported must have the same value. New fields are allowed.
+
+    From cluster version 10, a single replica is raised if there are several disks.
+    """
+    listings = manifest['listings']
+    if active_version(daemon) >= 10 and len(daemon.api.get_lines('/disks')) > 1:
+        await_protection(daemon)
+        listings = without_single_placements(listings)
+    for path, saved in listings.items():
         found = daemon.api.get_lines(path)
         expect(saved and len(found) == len(saved), '%s lists %d items, expected %d', path, len(found), len(saved))
         for old, new in zip(saved, found, strict=True):

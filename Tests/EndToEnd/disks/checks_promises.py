@@ -16,6 +16,8 @@ from daemon import CheckFailed, CheckSkipped, eventually, expect
 from disks.checks_capacity import expect_words, fitting, on_terminal
 from disks.servers import Disk, Server, Servers, server
 from forms import random_bytes
+from protection.checks_full_server import write_until_refused
+from protection.writers import Writers, writer_settings
 from uploads.checks_resume import Resumable
 
 # Shards shrink to this size as the disks fill.
@@ -83,11 +85,14 @@ def limited_installation(site, limit, generator):
     """Yields a daemon that is subject to one of `LIMITS`, and a random policy."""
     if limit == 'servers':
         sizes = [generator.randint(8, 20) * MIB for _ in range(3)]
-        strict = {'INGESTD_CLUSTER_REFUSE_WEAKER_PLACEMENT': 'true'}
-        with Servers(site, disks=2, erasure='2+1', capacities=sizes, environment=strict) as cluster:
+        cluster = Servers(site, disks=2, erasure='2+1', capacities=sizes)
+        daemon = generator.choice(cluster.peers)
+        daemon.environment |= writer_settings(site)
+        with cluster:
             for peer in cluster.peers:
                 expect_newest_version(peer)
-            yield generator.choice(cluster.peers)
+            yield daemon
+            use_the_rest(Writers(site, daemon), cluster, generator)
         return
     policy, width = generator.choice([(('--erasure', '2+1'), 3), (('--erasure', '4+2'), 6), (('--copies', '2'), 2)])
     count = width + generator.randint(1, 2)
@@ -111,6 +116,13 @@ def limited_installation(site, limit, generator):
         wait_for_measurement(daemon, client, lambda _, disks: disks[first]['capacity_bytes'] == 0)
     yield daemon
     daemon.stop()
+
+
+def use_the_rest(writers, cluster, generator):
+    """Rapid small writes take the last space, and none of them gets less protection than was promised."""
+    writers.create('rest')
+    for route in generator.sample(writers.draft_routes, 2):
+        write_until_refused(route, 'rest', cluster)
 
 
 def refusal_of(site, daemon, kind, name, size):

@@ -14,6 +14,8 @@ from edit_model.access import Access
 from edit_model.advice import Advice
 from edit_model.continuity import Continuity
 from edit_model.disks import Disks
+from edit_model.growing_installation import GrowingInstallation
+from edit_model.growth import Growth
 from edit_model.hardware import Hardware
 from edit_model.inputs import CompressibleInputs
 from edit_model.installation import Installation
@@ -168,4 +170,23 @@ def _run(bench, program):
     bench.note = '' if bench.is_reduced else lifetime.summary
 
 
-CHECKS = [an_ageing_installation_agrees_with_its_model, an_installation_of_the_previous_release_is_upgraded_and_ages]
+@expects_errors(DISK_FAULTS)
+@mark('full', reduced=True, timeout=3600)
+def a_growing_installation_is_protected_by_default(bench):
+    Daemon.longest_poll_seconds = 1
+    generator = bench.scaled(bench.random, reduced=random.Random(SHORT_SEED))
+    grace = generator.choice(['2s', '5m'])
+    with GrowingInstallation(bench, grace) as installation:
+        growth = Growth(bench, installation, generator)
+        with growth.sequence.reporting(f'grace period {grace}'), installation.protection, growth.conversions:
+            if bench.is_reduced:
+                growth.take_short_steps()
+            else:
+                growth.take_random_steps(bench.options.steps)
+            expect(growth.conversions.count, 'no conversion was seen')
+    bench.note = growth.summary
+
+
+CHECKS = [
+    an_ageing_installation_agrees_with_its_model, an_installation_of_the_previous_release_is_upgraded_and_ages,
+    a_growing_installation_is_protected_by_default]

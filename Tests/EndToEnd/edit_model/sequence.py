@@ -17,10 +17,10 @@ from edit_model.writes import Writes
 class Sequence:
     """A step takes a dataset. It returns a description, or None if it does not apply."""
 
-    def __init__(self, bench, cluster, endpoints, inputs, disks):
+    def __init__(self, bench, cluster, endpoints, inputs, disks, comparison_type=Comparison):
         """`endpoints`: {peer: its endpoint}, which may change later."""
         self.bench, self.inputs = bench, inputs
-        self.comparison = comparison = Comparison(Service(bench, endpoints.values()), [], disks)
+        self.comparison = comparison = comparison_type(Service(bench, endpoints.values()), [], disks)
         self.writes = writes = Writes(bench, comparison, inputs)
         self.management = Management(comparison, inputs, writes)
         self.races = Races(comparison, inputs, writes, self.management, HeldWrites(comparison, inputs, writes))

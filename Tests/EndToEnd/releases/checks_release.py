@@ -223,6 +223,7 @@ def a_released_server_opens_and_loads_its_backup_and_export(bench):
         daemon, manifest = server_fixture(bench, release)
         verify_export(daemon, folder := daemon.directory.parent)
         expect_disks_up(daemon.start(), 3)
+        expect_newest_version(daemon)
         expect_usable(bench, [daemon], manifest)
         daemon.stop()
         forget_state(daemon)
@@ -289,6 +290,7 @@ def open_cluster_with_disks(bench, release):
         expect(any('installed a state snapshot' in line for line in last.log), 'the peer needed no snapshot')
         for peer in cluster.peers:
             expect_disks_up(peer, 9)
+            expect_newest_version(peer)
         expect_usable(bench, cluster.peers, manifest)
 
 
