@@ -53,6 +53,20 @@ def the_readme_tour_prints_the_output_it_shows(bench):
             shell.run('[ ! -d cluster/peer0 ] || Scripts/cluster --stop cluster')
 
 
+@mark('ci')
+def the_server_of_the_readme_survives_two_of_its_four_disks(bench):
+    shell = Shell(bench)
+    shell.write_sample_files()
+    init, start = (line.partition('#')[0] for line in examples('README.md', 'Run a server')[0].splitlines())
+    steps = [
+        WAIT_FOR, "trap 'kill $(jobs -pr); wait' EXIT", init, f'{start} > daemon.log 2>&1 &',
+        'wait_for "ingest-cli health"', 'ingest-cli add --name photos dataset', 'ingest-cli dataset show photos',
+        'ingest-cli status', 'rm -r disks/d1 disks/d3', 'ingest-cli get photos -o copy', 'diff -r dataset copy']
+    with Namespace().entered():
+        output = shell.run('\n'.join(steps))
+    expect(output.count('erasure code 2+2 (automatic)') >= 2, 'the choice is not shown:\n%s', output)
+
+
 @mark('full')
 def the_local_cluster_can_have_disks(bench):
     shell = Shell(bench)
@@ -129,5 +143,6 @@ def the_tutorial_leads_from_one_machine_to_a_cluster(bench):
 
 CHECKS = [
     the_first_command_of_the_readme_reads_back_what_it_added, the_readme_tour_prints_the_output_it_shows,
+    the_server_of_the_readme_survives_two_of_its_four_disks,
     the_local_cluster_can_have_disks, the_upload_and_download_examples_run, the_tus_example_uploads_its_input,
     the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer, the_tutorial_leads_from_one_machine_to_a_cluster]
