@@ -3,6 +3,14 @@ import PosixIO
 
 /// What a data directory knows of the cluster it belongs to: the file `cluster.json`.
 package struct ClusterFile: Codable, Equatable, Sendable {
+    /// How far the conversion of a standalone daemon has come (RFC 0056).
+    package enum Conversion: String, Codable, Sendable {
+        /// `init --cluster` has not completed, so no daemon may start.
+        case started
+        /// The next start begins the cluster's log.
+        case prepared
+    }
+
     package static let name = "cluster.json"
 
     /// HOST:PORT of a peer to begin with; `nil` for the peer that began the cluster.
@@ -11,6 +19,7 @@ package struct ClusterFile: Codable, Equatable, Sendable {
     package var endpoints: [String] = []
     /// This peer's own member has had data.
     package var hasMember = false
+    package var conversion: Conversion?
 
     package init(joins: String? = nil) {
         self.joins = joins
@@ -34,13 +43,14 @@ package struct ClusterFile: Codable, Equatable, Sendable {
     }
 
     package enum CodingKeys: String, CodingKey {
-        case joins, endpoints
+        case joins, endpoints, conversion
         case hasMember = "has_member"
     }
 }
 
 package enum ClusterFileError: Error, CustomStringConvertible {
     case malformed(path: String, finding: String)
+    case unfinishedConversion(directory: String)
 
     package var description: String {
         switch self {
@@ -49,6 +59,11 @@ package enum ClusterFileError: Error, CustomStringConvertible {
             \(path) is corrupt (\(finding)); replace its content with \
             {"joins":"HOST:PORT","endpoints":[],"has_member":true}, using the address of another \
             peer
+            """
+        case .unfinishedConversion(let directory):
+            """
+            the conversion of \(directory) into a cluster was interrupted; repeat \
+            `ingestd init --cluster` with the same options
             """
         }
     }

@@ -1,3 +1,5 @@
+import Multiformats
+
 /// The secrets that a peer trusts, and the name of their cluster (RFC 0041).
 ///
 /// A peer presents one secret. During a rotation it trusts a second one too.
@@ -18,13 +20,23 @@ package struct ClusterKeyring: Equatable, Sendable {
     package var fingerprint: String
     package private(set) var current: ClusterSecret
     package private(set) var other: Other?
+    /// The S3 key of the standalone daemon that became this cluster (RFC 0056). It stands in for that
+    /// of the first secret, and is dropped with that secret.
+    private var inheritedS3Key: [UInt8]?
 
-    package init(_ secret: ClusterSecret) {
-        (fingerprint, current) = (secret.fingerprint, secret)
+    package init(_ secret: ClusterSecret, inheritingS3KeyOf predecessor: ClusterSecret? = nil) {
+        fingerprint = secret.fingerprint
+        current = secret
+        inheritedS3Key = predecessor?.s3Key
     }
 
     /// The secret in use comes first.
     package var trusted: [ClusterSecret] { [current] + (other.map { [$0.secret] } ?? []) }
+
+    /// The `ClusterSecret.s3Key` that applies to each trusted secret.
+    package var s3Keys: [[UInt8]] {
+        trusted.map { $0.fingerprint == fingerprint ? inheritedS3Key ?? $0.s3Key : $0.s3Key }
+    }
 
     // MARK: Rotation
 
@@ -46,15 +58,19 @@ package struct ClusterKeyring: Equatable, Sendable {
     }
 
     /// Forgets the secret that is not in use.
-    package mutating func drop() { other = nil }
+    package mutating func drop() {
+        other = nil
+        if current.fingerprint != fingerprint { inheritedS3Key = nil }
+    }
 
     // MARK: The file
 
-    /// The secret in use, followed by the lines `cluster NAME` and `next SECRET` or `previous SECRET`
-    /// where they apply. A cluster that has never rotated has only the first line.
+    /// The secret in use, followed by the lines `cluster NAME`, `s3 KEY` and `next SECRET` or
+    /// `previous SECRET` where they apply. A new cluster has only the first line.
     package var text: String {
         var lines = [current.text]
         if fingerprint != current.fingerprint { lines.append("cluster \(fingerprint)") }
+        if let inheritedS3Key { lines.append("s3 \(Hexadecimal.text(inheritedS3Key))") }
         if case .next(let secret) = other { lines.append("next \(secret.text)") }
         if case .previous(let secret) = other { lines.append("previous \(secret.text)") }
         return lines.map { $0 + "\n" }.joined()
@@ -72,6 +88,7 @@ package struct ClusterKeyring: Equatable, Sendable {
             switch (key, ClusterSecret(hexadecimal: value), other) {
             case ("cluster", _, _) where value.utf8.count == 16 && value.allSatisfy(\.isHexDigit):
                 fingerprint = value.lowercased()
+            case ("s3", let key?, _): inheritedS3Key = key.bytes
             case ("next", let secret?, nil): other = .next(secret)
             case ("previous", let secret?, nil): other = .previous(secret)
             default: return nil

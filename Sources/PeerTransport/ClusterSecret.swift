@@ -7,7 +7,7 @@ import PeerRuntime
 package struct ClusterSecret: Equatable, Sendable, CustomStringConvertible {
     package static let byteCount = 32
 
-    private let bytes: [UInt8]
+    let bytes: [UInt8]
 
     /// A new secret, from the system's random numbers.
     package static func random() -> ClusterSecret {

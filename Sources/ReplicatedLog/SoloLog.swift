@@ -42,9 +42,10 @@ package final class SoloLog: ClusterLog {
         queue = Mutex(Queue())
     }
 
-    package func history() -> LogHistory {
-        LogHistory(name: "solo")
-    }
+    /// The history of every standalone daemon's state.
+    package static let history = LogHistory(name: "solo")
+
+    package func history() -> LogHistory { Self.history }
 
     @discardableResult
     package func propose(_ proposal: Proposal) async throws(LogError) -> LogIndex? {

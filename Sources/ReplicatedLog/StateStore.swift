@@ -254,15 +254,19 @@ extension StateStore {
     /// Records which history of commands this file belongs to, or tells the one recorded before.
     ///
     /// - Returns: The history this file belongs to, which is `history` only when it had none.
-    func claim(_ history: LogHistory) throws(StateStoreError) -> LogHistory {
-        let known = try Self.naming(path) {
+    package func claim(_ history: LogHistory) throws(StateStoreError) -> LogHistory {
+        if let known = try loadHistory() { return known }
+        try setHistory(history)
+        return history
+    }
+
+    /// `nil` until the file has followed a log.
+    package func loadHistory() throws(StateStoreError) -> LogHistory? {
+        try Self.naming(path) {
             try pool.read { db in
                 try String.fetchOne(db, sql: "SELECT value FROM meta WHERE name = 'history'")
             }
-        }
-        if let known { return LogHistory(name: known) }
-        try setHistory(history)
-        return history
+        }.map(LogHistory.init(name:))
     }
 
     /// Whether the disk was once put in order by what this file has. It may have begun a moment ago, in the place of one

@@ -1,5 +1,6 @@
 import ClusterCore
 import EditService
+import EtcdSupervisor
 import Foundation
 import ImportPipeline
 import IngestAPI
@@ -83,6 +84,10 @@ final class Daemon: Sendable {
                 configuration, settings, identity: identity, workers: disk, log: log)
         }
         self.cluster = cluster
+        if let cluster {
+            try await cluster.managed?.completeConversion(
+                ofStateAt: DataOption.stateFile(in: directory), to: cluster.makeLog)
+        }
         let client = cluster?.peers
         let driver = try await PinsetDriver.open(
             path: DataOption.stateFile(in: directory), log: cluster?.makeLog() ?? SoloLog(),

@@ -27,7 +27,7 @@ extension InitCommand {
                 log: .daemon(.notice, isJSON: values.text(.logFormat) == "json"))
         }
         try await command.create(
-            membership, adminToken: environment.adminToken, replacingCredentials: true)
+            membership, adminToken: environment.adminToken, daemonValues: values)
     }
 
     private static func findCluster(
@@ -56,7 +56,7 @@ extension InitCommand {
             case .join(let address):
                 return (
                     members[address].map(secret.named) ?? secret, ClusterFile(joins: address),
-                    members[address]?.inheritedSettings ?? [:]
+                    members[address].map { defaults(from: $0) } ?? [:]
                 )
             case .wait(let missing):
                 log.notice(

@@ -17,10 +17,13 @@ struct InitCommand: AsyncParsableCommand {
         commandName: "init",
         abstract: "Create a data directory with a peer identity and a configuration file.",
         discussion: """
+            On the data directory of a stopped standalone daemon, --cluster converts that daemon into \
+            the first server of a cluster. Its data, tokens and open uploads stay in place.
+
             Examples:
               ingestd init --data ./data --tls ingest.example.org
-              ingestd init --data ./data --cluster --copies 2
-              ingestd init --data ./data --erasure 2+1 --disk /mnt/d1 --disk /mnt/d2 --disk /mnt/d3
+              ingestd init --data ./data --disk /mnt/d1 --disk /mnt/d2 --disk /mnt/d3 --disk /mnt/d4
+              ingestd init --data ./data --cluster
               ingestd init --data ./data --join one:9096 --secret-file cluster.secret
             """)
 
@@ -35,7 +38,10 @@ struct InitCommand: AsyncParsableCommand {
     @Option(help: "File with the cluster secret. Default with --cluster: generate one.")
     var secretFile: String?
 
-    @Option(help: "Default replicas per shard. Default: 1, or with --join the member's redundancy.")
+    @Option(
+        help:
+            "Default replicas per shard. Default: automatic, or with --join the member's redundancy."
+    )
     var copies: Int?
 
     @Option(
@@ -61,7 +67,7 @@ struct InitCommand: AsyncParsableCommand {
     @Option(help: "Display name of this peer. Default: the host name.")
     var name: String?
 
-    @Option(help: "Label of this peer's server.")
+    @Option(help: "Label of this peer's server. Default: the host name.")
     var host: String?
 
     @Option(help: "Failure domain of this peer, e.g. a rack.")
@@ -126,17 +132,19 @@ struct InitCommand: AsyncParsableCommand {
     typealias Membership = (secret: ClusterKeyring, file: ClusterFile, defaults: [String: String])
 
     func run() async throws {
+        if cluster, !adopt, try isInitialized { return try await convert() }
         try await create(cluster || join != nil ? try await readMembership() : nil)
     }
 
+    /// - Parameter daemonValues: With `ingestd --init`, the settings of the daemon that starts next.
     func create(
-        _ membership: Membership?, adminToken: String? = nil, replacingCredentials: Bool = false
+        _ membership: Membership?, adminToken: String? = nil, daemonValues: SettingValues? = nil
     ) async throws {
         let directory = data.directory
         let credentials =
             try tls.isEmpty ? nil : APICredentials(addresses: tls, directory: directory)
         try data.checkIsNoDisk()
-        guard try FileSystem.loadStatus(directory + "/" + PeerIdentity.fileName) == nil else {
+        guard try !isInitialized else {
             throw ValidationError(
                 "\(directory) is already a data directory; choose another one, or run: "
                     + "ingestd --data \(directory)")
@@ -157,7 +165,7 @@ struct InitCommand: AsyncParsableCommand {
         try FileSystem.makeDirectory(directory, permissions: 0o700)
         // The configuration is written first, so only then can credentials be from an earlier attempt.
         let isRetry =
-            try replacingCredentials && FileSystem.loadStatus(data.configurationFile) != nil
+            try daemonValues != nil && FileSystem.loadStatus(data.configurationFile) != nil
         if !isRetry { try credentials?.checkFilesAreNew() }
         var defaults = membership?.defaults ?? [:]
         let former = adopt ? try ServerSettings.load(from: paths) : nil
@@ -168,10 +176,13 @@ struct InitCommand: AsyncParsableCommand {
         // On a hard disk, the flushes of each shard take as long as several MiB of transfer.
         if !paths.isEmpty { defaults[Setting.shardSize.name] = "1GiB" }
         // A peer that joins must not change the rule of an existing cluster.
-        if !paths.isEmpty, membership?.file.joins == nil {
+        let isNewCluster = membership != nil && !adopt
+        if isNewCluster || !paths.isEmpty, membership?.file.joins == nil {
             defaults[Setting.failureDomain.name] = FailureDomain.disk.rawValue
         }
+        defaults[Setting.hostTag.name] = defaultHost(in: daemonValues)
         try await saveConfiguration(credentials, disks: paths, inherited: defaults)
+        let values = try daemonValues ?? loadValues()
         try credentials?.save(keyring: membership?.secret, adminToken: adminToken)
         try makeStorageID(in: directory)
         if let membership {
@@ -179,54 +190,103 @@ struct InitCommand: AsyncParsableCommand {
             try FileSystem.saveFile(
                 path, Array(membership.secret.text.utf8), permissions: 0o600)
             try membership.file.save(to: directory)
-            print("cluster \(membership.secret.fingerprint), secret in \(path)")
-            if secretFile == nil {
-                print("keep a copy of the secret elsewhere: with it, the disks can be recovered")
-            }
+            printSecret(membership.secret)
         }
         if !paths.isEmpty { try NoShardsMarker(in: directory).save() }
         if let adopted { try AdoptionFiles(in: directory).saveName(adopted) }
         if isRecovering { try AdoptionFiles(in: directory).requireRecovery() }
         for addition in additions { try addition.apply(as: FileOwner(of: directory)) }
         for warning in owner.sharedFileSystems(among: paths) { print(warning) }
+        let redundancy = try describeRedundancy(
+            values, of: membership, disks: paths, isDaemon: daemonValues != nil)
         // Last: a directory with an identity is complete.
         try identity.save(to: directory)
         print("peer \(identity.peer)")
         if let former {
-            former.printMissing(
-                from: try SettingValues.load(
-                    flags: [:], file: data.configurationFile, fileIsRequired: true,
-                    environment: ProcessInfo.processInfo.environment))
+            former.printMissing(from: values)
         } else if adopt {
             print(
                 "warning: the disks do not list this server's settings; check its default redundancy, S3, imports and backups"
             )
         }
+        if let redundancy { print(redundancy) }
         let next =
             isRecovering
             ? "continue with ingestd recover, as in \"Recover in place\" in the manual"
             : "start: ingestd --data \(directory)"
         print("edit \(data.configurationFile), then \(next)")
-        if let credentials {
-            print("client settings (copy both files to remote clients):")
-            for line in credentials.clientExports { print(line) }
-            for warning in credentials.warnings { print("warning: \(warning)") }
-        }
+        if let credentials { printClientSettings(credentials) }
     }
 }
 
 extension InitCommand {
-    /// Writes the configuration file. An existing file is kept and must agree with the flags.
-    private func saveConfiguration(
-        _ credentials: APICredentials?, disks: [String], inherited: [String: String]
-    ) async throws {
-        let path = data.configurationFile
-        var settings = credentials?.settings ?? [:]
+    private var isInitialized: Bool {
+        get throws {
+            try FileSystem.loadStatus(data.directory + "/" + PeerIdentity.fileName) != nil
+        }
+    }
+
+    /// The values that the flags choose, by setting name.
+    var chosenSettings: [String: String] {
+        var settings: [String: String] = [:]
         settings[Setting.copies.name] = copies?.description
         settings[Setting.erasure.name] = erasure
         settings[Setting.peerName.name] = name
         settings[Setting.hostTag.name] = host
         settings[Setting.zone.name] = zone
+        return settings
+    }
+
+    /// The settings of the configuration file and the environment.
+    func loadValues() throws -> SettingValues {
+        try SettingValues.load(
+            flags: [:], file: data.configurationFile, fileIsRequired: false,
+            environment: ProcessInfo.processInfo.environment)
+    }
+
+    /// The host name, so that the daemons of one machine count as one server. A label that the
+    /// environment or a daemon's flag gives takes its place, and an empty one means none.
+    func defaultHost(in values: SettingValues?) -> String? {
+        guard host == nil else { return nil }
+        let isOverridden = values.map { $0.file(deciding: .hostTag) == nil } ?? false
+        let given =
+            isOverridden
+            ? values?.text(.hostTag) : ProcessInfo.processInfo.environment[Setting.hostTag.variable]
+        let label = given ?? ProcessInfo.processInfo.hostName
+        return label.isEmpty ? nil : label
+    }
+
+    func printSecret(_ secret: ClusterKeyring) {
+        let path = ClusterConfiguration.secretFile(in: data.directory)
+        print("cluster \(secret.fingerprint), secret in \(path)")
+        if secretFile == nil {
+            print("keep a copy of the secret elsewhere: with it, the disks can be recovered")
+        }
+    }
+
+    func printClientSettings(_ credentials: APICredentials) {
+        print("client settings (copy both files to remote clients):")
+        for line in credentials.clientExports { print(line) }
+        for warning in credentials.warnings { print("warning: \(warning)") }
+    }
+
+    /// What a peer that joins takes from a member. It leaves the failure domain `host` unset,
+    /// because declaring that would prevent a later change on the other peers.
+    static func defaults(from member: ClusterInfo, withRedundancy: Bool = true) -> [String: String]
+    {
+        var defaults = withRedundancy ? member.inheritedSettings : [:]
+        if member.failureDomain == FailureDomain.disk.rawValue {
+            defaults[Setting.failureDomain.name] = member.failureDomain
+        }
+        return defaults
+    }
+
+    /// Writes the configuration file. An existing file is kept and must agree with the flags.
+    private func saveConfiguration(
+        _ credentials: APICredentials?, disks: [String], inherited: [String: String]
+    ) async throws {
+        let path = data.configurationFile
+        var settings = chosenSettings.merging(credentials?.settings ?? [:]) { $1 }
         if !disks.isEmpty && !areDisksConfigured {
             settings[Setting.disks.name] = disks.joined(separator: ", ")
         }
@@ -235,12 +295,13 @@ extension InitCommand {
             try FileSystem.saveFile(path, Array(Setting.commentedFile(with: settings).utf8))
             return
         }
-        for (name, value) in inherited.sorted(by: <) {
-            print("keeping \(path); check that it has \(name): \(value)")
-        }
-        guard !settings.isEmpty else { return }
         let saved = try SettingValues.load(
             flags: [:], file: path, fileIsRequired: true, environment: [:])
+        let hasHost = !saved.text(.hostTag).isEmpty
+        for (name, value) in inherited.sorted(by: <) where name != Setting.hostTag.name || !hasHost
+        {
+            print("keeping \(path); check that it has \(name): \(value)")
+        }
         let missing = Setting.all.compactMap { setting -> String? in
             guard let value = settings[setting.name], value != saved.text(setting) else {
                 return nil
@@ -248,8 +309,10 @@ extension InitCommand {
             return "\(setting.name): \(value)"
         }
         guard missing.isEmpty else {
+            let problem =
+                "\(path) already exists; move it away, or set \(missing.joined(separator: ", "))"
             throw ValidationError(
-                "\(path) already exists; move it away, or set \(missing.joined(separator: ", "))")
+                ([problem] + (saved.upgrade?.warnings ?? [])).joined(separator: "\n"))
         }
     }
 
@@ -288,15 +351,13 @@ extension InitCommand {
                 endpoints: info.endpoints, credentials: credentials,
                 log: Logger.daemon(.warning, isJSON: false))
             file.endpoints = info.endpoints
-            if info.failureDomain == FailureDomain.disk.rawValue {
-                defaults[Setting.failureDomain.name] = info.failureDomain
-            } else if !disks.isEmpty {
+            // An erasure code would take precedence over --copies.
+            defaults = Self.defaults(from: info, withRedundancy: copies == nil)
+            if defaults[Setting.failureDomain.name] == nil, !disks.isEmpty {
                 print(
                     "note: this cluster's failure domain is host, so a shard has at most one file "
                         + "on this peer; see cluster.failure-domain")
             }
-            // An erasure code would take precedence over --copies.
-            if copies == nil { defaults.merge(info.inheritedSettings) { $1 } }
         }
         return (secret, file, defaults)
     }

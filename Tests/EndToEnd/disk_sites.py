@@ -55,6 +55,8 @@ NOT_REACHED = {
         'ShardStore takeBack: rename', 'UploadJournal append: truncate',
         'UploadJournal next: truncate'),
     'the archive is trimmed after a million commands': ('SnapshotFiles removeOld: removeFile',),
+    'only the conversion of a standalone daemon does it': (
+        'InitCommand+Conversion convert: removeFile', 'InitCommand+Conversion lockStoppedDaemon: DirectoryLock'),
     'only `init --tls` does it': ('APICredentials save: saveFile',),
     'only a pin by CID does it': (
         'FetchJobFiles loadAll: removeFile', 'FetchJobFiles remove: removeFile',

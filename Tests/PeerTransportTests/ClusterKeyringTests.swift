@@ -21,6 +21,22 @@ struct ClusterKeyringTests {
         }
     }
 
+    @Test func anInheritedS3KeyLastsAsLongAsTheFirstSecret() throws {
+        let standalone = ClusterSecret.random()
+        var keyring = ClusterKeyring(old, inheritingS3KeyOf: standalone)
+        #expect(!keyring.text.contains(standalone.text))
+        let steps: [((inout ClusterKeyring) throws -> Void, [ClusterSecret])] = [
+            ({ $0.drop() }, [standalone]), ({ try $0.add(new) }, [standalone, new]),
+            ({ try $0.use(new) }, [new, standalone]), ({ $0.drop() }, [new]),
+        ]
+        for (step, sources) in steps {
+            try step(&keyring)
+            #expect(keyring.s3Keys == sources.map(\.s3Key))
+            #expect(ClusterKeyring(text: keyring.text) == keyring)
+        }
+        #expect(!keyring.text.contains("s3"))
+    }
+
     @Test func stepsInTheWrongOrderChangeNothing() throws {
         var keyring = ClusterKeyring(old)
         #expect(throws: RotationError.notAdded(new.fingerprint)) { try keyring.use(new) }

@@ -1,4 +1,5 @@
 import Foundation
+import PeerRuntime
 import Testing
 
 @testable import IngestServer
@@ -26,6 +27,54 @@ final class InitCommandTests {
         let admin = try AccessTokens(path: directory + "/admin.token")
         #expect(loaded.tokens?.file.content.map(\.digest) == admin.file.content.map(\.digest))
         #expect(loaded.tokens?.file.content.map(\.name) == ["admin"])
+    }
+
+    @Test(
+        arguments: [
+            ([], ProcessInfo.processInfo.hostName), (["--host", "one"], "one"),
+            (["--host", ""], nil),
+        ] as [([String], String?)])
+    func theDaemonsOfOneMachineShareAHost(flags: [String], host: String?) async throws {
+        try await InitCommand.parse(["--data", directory] + flags).run()
+        #expect(try await SettingOptions.parse(["--data", directory]).load().hostTag == host)
+    }
+
+    @Test func aNewClusterWithoutDisksHasTheDomainDisk() async throws {
+        try await initialize("--cluster")
+        #expect(
+            try await SettingOptions.parse(["--data", directory]).load().failureDomain == .disk)
+    }
+
+    @Test(arguments: [("disk", "disk"), ("host", nil), (nil, nil)] as [(String?, String?)])
+    func joiningKeepsTheFailureDomain(reported: String?, written: String?) {
+        var member = ClusterInfo(cluster: "0123456789abcdef", endpoints: [], isManaged: true)
+        member.failureDomain = reported
+        #expect(InitCommand.defaults(from: member)[Setting.failureDomain.name] == written)
+    }
+
+    @Test(
+        arguments: [
+            (1, [:], "1 replica (automatic); survives no failure"),
+            (2, [:], "2 replicas (automatic); survives 1 disk"),
+            (
+                4, [:],
+                "erasure 2+2 (automatic); survives 2 disks"
+            ),
+            (
+                12, [:],
+                "erasure 8+4 (automatic); survives 4 disks"
+            ),
+            (4, ["cluster.copies": "1"], "1 replica; survives no failure"),
+            (
+                4, ["cluster.erasure": "8+4"],
+                "erasure 8+4; it needs 12 disks, so add more before the first upload"
+            ),
+        ] as [(Int, [String: String], String)])
+    func theRedundancyIsDescribed(diskCount: Int, settings: [String: String], text: String) throws {
+        let disks = Array(repeating: NSTemporaryDirectory(), count: diskCount)
+        #expect(
+            try InitCommand.describeRedundancy(SettingValues { settings[$0] }, on: disks)
+                == "redundancy: " + text)
     }
 
     @Test(arguments: ["", "https://host", "0.0.0.0", "host:99999", "a b", "user@host"])

@@ -72,8 +72,12 @@ package struct PeerResponder: HTTPResponder {
         switch message {
         case .clusterInfo:
             var info = self.info()
-            (info.stateFormat, info.failureDomain) = try await peer.driver.read {
-                (UInt64($0.clusterVersion), $0.failureDomain.rawValue)
+            // The first peer of a cluster responds before the state has its setting.
+            let declared = peer.phase == .starting ? peer.settings.disks.failureDomain() : nil
+            (info.stateFormat, info.failureDomain) = try await peer.driver.read { [id = peer.id] in
+                let isFirst = $0.members.allSatisfy { $0.peer == id }
+                let domain = isFirst ? declared ?? $0.failureDomain : $0.failureDomain
+                return (UInt64($0.clusterVersion), domain.rawValue)
             }
             info.otherMembers = try await peer.driver.read { [id = peer.id] in
                 $0.members.filter { $0.peer != id }.map(ClusterInfo.Member.init)

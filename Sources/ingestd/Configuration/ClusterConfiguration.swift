@@ -37,6 +37,9 @@ struct ClusterConfiguration: Sendable {
     /// `nil` for a machine that is alone.
     init?(_ values: SettingValues, dataDirectory: String) throws {
         let file = try ClusterFile.load(from: dataDirectory)
+        guard file?.conversion != .started else {
+            throw ClusterFileError.unfinishedConversion(directory: dataDirectory)
+        }
         var path = values.text(.clusterSecret)
         if path.isEmpty, file != nil { path = Self.secretFile(in: dataDirectory) }
         let access = try EtcdAccess(values)

@@ -37,12 +37,12 @@ struct S3Configuration: Sendable {
 extension S3Settings {
     convenience init(_ configuration: DaemonConfiguration, identity: PeerIdentity) {
         // A standalone daemon has no cluster secret, so its own private key takes that place.
-        let own = ClusterSecret(bytes: identity.seed).map { [$0] }
-        guard let secrets = configuration.cluster?.secret.trusted ?? own else {
+        let own = ClusterSecret(bytes: identity.seed).map { [$0.s3Key] }
+        guard let keys = configuration.cluster?.secret.s3Keys ?? own else {
             preconditionFailure("a private key has the length of a secret")
         }
         self.init(
-            clusterKeys: secrets.map(\.s3Key), domains: configuration.s3.domains,
+            clusterKeys: keys, domains: configuration.s3.domains,
             url: configuration.s3.url,
             usesTLS: configuration.certificate != nil)
     }

@@ -100,10 +100,12 @@ struct APICredentials {
         var contents: [(File, String)] = [
             (.authority, try authorities.map { try $0.pem }.joined(separator: "\n")),
             (.certificate, issued.certificatePEM), (.key, issued.keyPEM),
-            // With an owner, a replacement of the token keeps its datasets.
-            (.tokens, token + " admin owner=admin"), (.adminToken, token),
+            (.adminToken, token),
         ]
         if keyring == nil { contents.append((.authoritySecret, secrets[0].text)) }
+        // Last, because it shows that all files are saved. With an owner, a replacement of the token
+        // keeps its datasets.
+        contents.append((.tokens, token + " admin owner=admin"))
         for (file, text) in contents {
             try FileSystem.saveFile(path(file), Array((text + "\n").utf8), permissions: 0o600)
         }
