@@ -155,7 +155,7 @@ def the_transcripts_of_a_placement_are_real(bench):
     page, environment = 'docs/guides/placement.md', {'INGESTD_CLUSTER_SHARD_SIZE': '4MiB'}
     with three_servers(bench, [2, 3, 3], ['10MiB', '64MiB', '64MiB'], environment, erasure='4+2') as cluster:
         manual = Transcripts(bench, cluster.peers[0])
-        manual.write({f'photos/{number}.jpg': random_bytes(number, 3 * MIB) for number in range(16)})
+        manual.write({f'photos/{number}.jpg': random_bytes(number, 3 * MIB) for number in range(12)})
         manual.expect_form(page, 'ingest-cli add --dry-run')
         manual.shell.run('ingest-cli add --streams 1 --shard-size 4MiB --name photos photos')
         for command in 'shards photos\n', 'shards photos --map':
