@@ -159,7 +159,7 @@ extension InitCommand {
             } catch  where listed.contains(path) {
                 throw ValidationError(
                     "\(error). To convert the daemon without this disk, delete it from "
-                        + "\(Setting.disks.name); ingestd disks add takes it back later")
+                        + "\(Setting.disks.name); ingestd disks add can attach it later")
             } catch {
                 print(
                     "warning: skipping the disk \(path); if it returns, run: ingestd disks add \(path)"
