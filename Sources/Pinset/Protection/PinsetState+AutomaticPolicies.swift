@@ -18,14 +18,16 @@ extension PinsetState {
             in: failureDomain)
     }
 
+    var choosesRedundancy: Bool { clusterVersion >= 10 }
+
     /// The redundancy of new data for which no request or setting names one.
     package func automaticRedundancy(on allocations: [PeerID]) -> Redundancy {
-        clusterVersion >= 10 ? automaticChoice(on: allocations).redundancy : .unprotected
+        choosesRedundancy ? automaticChoice(on: allocations).redundancy : .unprotected
     }
 
     /// The form of a redundancy that a request or a setting has named, which is never adapted.
     package func chosenByUser(_ redundancy: Redundancy) -> Redundancy {
-        clusterVersion >= 10 && redundancy == .unprotected ? .singleReplica : redundancy
+        choosesRedundancy && redundancy == .unprotected ? .singleReplica : redundancy
     }
 
     /// The next command that adapts outgrown policies; `nil` if there is none to adapt.
@@ -36,18 +38,9 @@ extension PinsetState {
         return .catalog(.adaptRedundancy(settled: settled))
     }
 
-    /// The automatic redundancies in use that have a verdict, in no particular order.
-    package func automaticRedundancies(with verdict: AutomaticChoice.Verdict) -> Set<Redundancy> {
-        guard clusterVersion >= 10 else { return [] }
-        let policies = catalog.automaticPolicies.keys.filter {
-            automaticChoice(on: $0.userAllocations).verdict(on: $0.redundancy) == verdict
-        }
-        return Set(policies.map(\.redundancy))
-    }
-
     /// Replaces an outgrown redundancy. Only a single replica does not wait for the holders to settle.
     func adapted(_ current: Redundancy, on allocations: [PeerID], isSettled: Bool) -> Redundancy {
-        guard clusterVersion >= 10, current.isAutomatic, isSettled || current == .unprotected else {
+        guard choosesRedundancy, current.isAutomatic, isSettled || current == .unprotected else {
             return current
         }
         let choice = automaticChoice(on: allocations)

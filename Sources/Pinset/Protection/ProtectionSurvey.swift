@@ -32,8 +32,6 @@ package struct ProtectionSurvey: Equatable, Sendable {
 }
 
 extension PinsetState {
-    var choosesRedundancy: Bool { clusterVersion >= 10 }
-
     /// Before cluster version 10, one replica has the automatic form but is never raised.
     package func isAutomatic(_ redundancy: Redundancy) -> Bool {
         choosesRedundancy && redundancy.isAutomatic
