@@ -19,7 +19,12 @@ GUIDE = 'docs/guides/python.md'
 PACKAGE = REPOSITORY / 'clients/python'
 BASIC = ('aiohttp==3.14.5', 'fsspec==2026.9.0', 'pytest==9.2.0')
 LIBRARIES = (*BASIC, 'h5py==3.16.0', 'pandas==3.1.2', 'pyarrow==27.0.0', 'xarray==2026.9.0', 'zarr==3.1.6')
+ENGINES = (*LIBRARIES, 'dask==2027.1.0', 'duckdb==2.0.1', 'polars==2.2.0')
+HUGGING_FACE = (*BASIC, 'datasets==5.2.0', 'pandas==3.1.2', 'pyarrow==27.0.0')
+MODEL = (*BASIC, 'hypothesis==6.179.0')
+OLDEST = ('aiohttp==3.10.0', 'fsspec==2025.3.0', 'pytest==9.2.0')
 OWN_TESTS = ('test_reading.py', 'test_writing.py', 'test_transactions.py', 'test_faults.py')
+SAFETY_TESTS = ('test_paths.py', 'test_exit.py', 'test_imports.py')
 MIB = 1 << 20
 
 
@@ -59,7 +64,9 @@ class Notebook:
         self.python = install(*requirements)
         self.environment = install_wheel(self.python, self.directory) | {
             'INGEST_API': self.daemon.api.url, 'INGEST_CA_FILE': str(data / 'api-ca.crt'),
-            'INGEST_TOKEN_FILE': str(self.directory / 'lab.token'), 'ADMIN_TOKEN_FILE': str(data / 'admin.token')}
+            'INGEST_TOKEN_FILE': str(self.directory / 'lab.token'), 'ADMIN_TOKEN_FILE': str(data / 'admin.token'),
+            'INGEST_CLI': str(bench.options.daemon.with_name('ingest-cli')),
+            'HYPOTHESIS_STORAGE_DIRECTORY': str(self.directory / 'hypothesis'), 'HF_HOME': str(self.directory / 'hf')}
 
     def run(self, code, directory=None):
         """Returns the standard output. A warning fails the check, also one at the interpreter's exit."""
@@ -82,6 +89,30 @@ def the_python_package_passes_its_tests(bench):
     bench.note = Notebook(bench, BASIC).test(*OWN_TESTS)
 
 
+@mark('ci')
+def the_python_package_is_not_silently_wrong(bench):
+    bench.note = Notebook(bench, BASIC).test(*SAFETY_TESTS)
+
+
+@mark('ci')
+def the_python_package_and_the_cli_read_their_settings_alike(bench):
+    bench.note = Notebook(bench, BASIC).test('test_settings.py')
+
+
+@mark('full', reduced=True, timeout=3600)
+def the_python_package_equals_a_local_directory(bench):
+    """The reduced form has fixed examples."""
+    notebook, count = Notebook(bench, MODEL), bench.scaled(2000, reduced=40)
+    seed = bench.scaled(bench.options.seed, reduced=0)
+    notebook.environment |= {'MODEL_EXAMPLES': str(count), 'MODEL_SEED': str(seed)}
+    bench.note = f'{count} examples: {notebook.test("test_model.py")}'
+
+
+@mark('full')
+def the_python_package_works_with_its_oldest_dependencies(bench):
+    bench.note = Notebook(bench, OLDEST).test(*OWN_TESTS, *SAFETY_TESTS)
+
+
 @mark('full')
 def the_python_package_works_with_the_released_daemon(bench):
     bench.note = Notebook(bench, BASIC, program=released_daemon()).test(*OWN_TESTS)
@@ -96,6 +127,16 @@ def the_python_package_passes_the_abstract_suite_of_fsspec(bench):
 @mark('ci')
 def data_libraries_work_through_the_python_package(bench):
     bench.note = Notebook(bench, LIBRARIES).test('test_libraries.py')
+
+
+@mark('full')
+def query_engines_work_through_the_python_package(bench):
+    bench.note = Notebook(bench, ENGINES).test('test_query_engines.py')
+
+
+@mark('full')
+def hugging_face_datasets_work_through_the_python_package(bench):
+    bench.note = Notebook(bench, HUGGING_FACE).test('test_hugging_face.py')
 
 
 @mark('ci')
@@ -251,9 +292,15 @@ def a_python_transaction_outlives_its_first_server(bench):
 
 CHECKS = [
     the_python_package_passes_its_tests,
+    the_python_package_is_not_silently_wrong,
+    the_python_package_and_the_cli_read_their_settings_alike,
+    the_python_package_equals_a_local_directory,
+    the_python_package_works_with_its_oldest_dependencies,
     the_python_package_works_with_the_released_daemon,
     the_python_package_passes_the_abstract_suite_of_fsspec,
     data_libraries_work_through_the_python_package,
+    query_engines_work_through_the_python_package,
+    hugging_face_datasets_work_through_the_python_package,
     the_python_guide_works_as_printed,
     pip_installs_the_python_package_as_the_guide_says,
     a_large_python_write_has_bounded_memory_and_survives_a_restart,

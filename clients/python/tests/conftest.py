@@ -3,6 +3,7 @@
   INGEST_API, INGEST_CA_FILE   the service
   INGEST_TOKEN_FILE            a team's token with the scopes read and ingest, restricted to the datasets lab-*
   ADMIN_TOKEN_FILE             for creating other tokens and for inspecting drafts
+  INGEST_CLI                   the path of ingest-cli, beside that of ingestd
 """
 import json
 import os
@@ -27,18 +28,27 @@ def name():
     return f'lab-{uuid.uuid4().hex[:8]}'
 
 
-@pytest.fixture(scope='session')
-def admin():
-    """Sends a request with the admin's token, and returns the JSON lines of the response."""
-    token = pathlib.Path(os.environ['ADMIN_TOKEN_FILE']).read_text().strip()
+def sender(token_file):
+    """A function that sends a request without the package, and returns the JSON lines or the body of the response."""
+    address, token = os.environ['INGEST_API'], pathlib.Path(token_file).read_text().strip()
     context = ssl.create_default_context(cafile=os.environ['INGEST_CA_FILE'])
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
 
-    def send(method, path, body=None):
-        url, headers = os.environ['INGEST_API'] + path, {'Authorization': f'Bearer {token}'}
-        with opener.open(urllib.request.Request(url, body, headers, method=method)) as reply:
-            return [json.loads(line) for line in reply]
+    def send(method, path, body=None, raw=False):
+        request = urllib.request.Request(address + path, body, {'Authorization': f'Bearer {token}'}, method=method)
+        with opener.open(request) as reply:
+            return reply.read() if raw else [json.loads(line) for line in reply]
     return send
+
+
+@pytest.fixture(scope='session')
+def admin():
+    return sender(os.environ['ADMIN_TOKEN_FILE'])
+
+
+@pytest.fixture(scope='session')
+def team():
+    return sender(os.environ['INGEST_TOKEN_FILE'])
 
 
 @pytest.fixture

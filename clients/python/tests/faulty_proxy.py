@@ -21,7 +21,7 @@ class FaultyProxy:
     def __init__(self, upstream, ca_file):
         self._upstream, self._context = urllib.parse.urlsplit(upstream), ssl.create_default_context(cafile=ca_file)
         self.faults, self.broken, self.sent_bytes = [], [], 0
-        self.is_frozen = False
+        self.is_frozen = self.drops_continue = False
 
     def __enter__(self):
         ready = threading.Event()
@@ -65,6 +65,8 @@ class FaultyProxy:
             while data := await server.read(1 << 16):
                 if not data.startswith(b'HTTP/1.1 100'):
                     fault.response_bytes -= len(data)
+                elif self.drops_continue:
+                    data = data.partition(b'\r\n\r\n')[2]
                 if fault.response_bytes < 0:
                     return self.broken.append(fault)
                 to_client.write(data)

@@ -75,6 +75,12 @@ def test_a_cut_upload_stores_the_whole_file(fs, proxy, proxied, name, prefix, si
     assert prefix == b'PUT' or proxy.sent_bytes < size * 1.7, 'the upload started over'
 
 
+def test_a_large_write_needs_no_interim_response(fs, proxy, name):
+    proxy.drops_continue = True
+    fsspec.filesystem('ingestd', api=proxy.url, timeout=120, retry_for=0).pipe(f'{name}/a', bytes(2 * MIB))
+    assert fs.size(f'{name}/a') == 2 * MIB
+
+
 def test_a_cut_download_is_completed(fs, proxy, proxied, name, tmp_path):
     content = random.randbytes(2 * MIB)
     fs.pipe(f'{name}/a', content)

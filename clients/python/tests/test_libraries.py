@@ -4,9 +4,11 @@ import numpy
 import pandas
 import pyarrow
 import pyarrow.dataset
+import pyarrow.parquet
 import pytest
 import xarray
 import zarr
+from local_model import Link, tar_of
 
 pytestmark = pytest.mark.filterwarnings('ignore:Consolidated metadata')
 
@@ -19,6 +21,8 @@ def test_pandas(fs, name):
     assert len(fs.versions(name)) == 2
     assert pandas.read_parquet(f'ingestd://{name}@1/2027/').equals(FRAME)
     assert pandas.read_csv(f'ingestd://{name}/frame.csv.gz').equals(FRAME)
+    (FRAME * 2).to_parquet(f'ingestd://{name}/2027/01.parquet')
+    assert pandas.read_parquet(f'ingestd://{name}/2027/').equals(FRAME * 2)
 
 
 def test_pandas_stores_nothing_after_an_error(fs, name):
@@ -26,7 +30,7 @@ def test_pandas_stores_nothing_after_an_error(fs, name):
         def __str__(self):
             raise KeyError
 
-    with pytest.raises(KeyError), pytest.warns(RuntimeWarning, match='was not stored'):
+    with pytest.raises(KeyError, match='was not stored'):
         pandas.DataFrame({'a': [1, 2, Unprintable()]}).to_csv(f'ingestd://{name}/a.csv', chunksize=1)
     assert not fs.exists(name)
 
@@ -40,6 +44,39 @@ def test_pyarrow_datasets(fs, name):
     for source, options in (f'{name}/parts', {'filesystem': fs}), (f'fsspec+ingestd://{name}@1/parts', {}):
         dataset = pyarrow.dataset.dataset(source, partitioning='hive', **options)
         assert dataset.to_table(filter=pyarrow.dataset.field('day') == 1)['amount'].to_pylist() == [10, 20]
+
+
+def test_pyarrow_urls(name):
+    for amount in 10, 20:
+        pyarrow.parquet.write_table(pyarrow.table({'amount': [amount]}), f'fsspec+ingestd://{name}/a.parquet')
+        assert pyarrow.parquet.read_table(f'fsspec+ingestd://{name}/a.parquet').to_pydict() == {'amount': [amount]}
+
+
+def test_a_table_includes_its_links(team, name):
+    part = FRAME.to_parquet()
+    team('PUT', f'/add/{name}/?format=tar', tar_of({'blob': part, 't/0.parquet': part, 't/1.parquet': Link('../blob')}))
+    assert len(pandas.read_parquet(f'ingestd://{name}/t')) == 2 * len(FRAME)
+    team('PUT', f'/add/{name}/?format=tar', tar_of({'t/2.parquet': Link('/elsewhere')}))
+    with pytest.raises(OSError, match='elsewhere'):
+        pandas.read_parquet(f'ingestd://{name}/t')
+
+
+def test_zarr_reads_no_zeros_from_a_removed_version(admin, fs, name):
+    with fs.transaction:
+        zarr.create_array(f'ingestd://{name}/a', data=numpy.full(4, 7), chunks=(2,))
+    array = zarr.open_array(f'ingestd://{name}@1/a', mode='r')
+    fs.pipe(f'{name}/later', b'')
+    admin('DELETE', f'/catalog/{name}/versions/1?owner=lab')
+    with pytest.raises(OSError, match='no version 1'):
+        array[:]
+
+
+def test_zarr_takes_brackets_as_a_name(fs, name):
+    with fs.transaction:
+        for path in 'Tc', 'T[degc]':
+            array = zarr.create_array(f'ingestd://{name}/{path}', data=numpy.full(2, 7), overwrite=True)
+        array[:] = 0
+    assert [list(zarr.open_array(f'ingestd://{name}/{path}')[:]) for path in ('Tc', 'T[degc]')] == [[7, 7], [0, 0]]
 
 
 @pytest.mark.parametrize('path', ['/grid.zarr', ''])
@@ -75,8 +112,9 @@ def test_zarr_cannot_continue_writing_after_a_failed_transaction(fs, name):
 
 
 def test_h5py(fs, name, tmp_path):
-    with h5py.File(tmp_path / 'a.h5', 'w') as file:
-        file['values'] = numpy.arange(100_000)
-    fs.put(tmp_path / 'a.h5', f'{name}/a.h5')
-    with fs.open(f'{name}/a.h5', block_size=1 << 16) as stored, h5py.File(stored) as file:
-        assert list(file['values'][99_998:]) == [99_998, 99_999]
+    for start in 0, 1:
+        with h5py.File(tmp_path / 'a.h5', 'w') as file:
+            file['values'] = numpy.arange(start, start + 100_000)
+        fs.put(tmp_path / 'a.h5', f'{name}/a.h5')
+        with fs.open(f'{name}/a.h5', block_size=1 << 16) as stored, h5py.File(stored) as file:
+            assert file['values'][-1] == start + 99_999

@@ -1,17 +1,14 @@
 import asyncio
 import errno
-import io
 import itertools
-import os
 import pickle
 import random
-import tarfile
 
 import fsspec
 import pytest
 from fsspec.callbacks import Callback
 
-from ingestd import reading
+from ingestd import VersionNotFoundError, reading, selection
 
 
 def test_any_version_or_tag_is_readable(fs, name):
@@ -113,39 +110,37 @@ def test_a_download_comes_from_one_version_and_reports_progress(fs, name, tmp_pa
             return children[-1]
 
     other = fsspec.filesystem('ingestd', asynchronous=True)
-    select = fs._select
+    match = selection.Selector.match
 
-    async def select_and_overwrite(*arguments):
-        entries = await select(*arguments)
+    async def match_and_overwrite(*arguments):
+        matches = await match(*arguments)
         await other._pipe_file(f'{name}/2', b'changed')
-        return entries
+        return matches
 
-    monkeypatch.setattr(fs, '_select', select_and_overwrite)
+    monkeypatch.setattr(selection.Selector, 'match', match_and_overwrite)
     fs.get(f'{name}/*', f'{tmp_path}/', callback=(progress := Interfering()))
     assert [path.read_bytes() for path in tmp_path.iterdir()] == [content] * 3
     assert (progress.size, progress.value) == (3, 3)
     assert [(child.size, child.value) for child in children] == [(9500, 9500)] * 3
 
 
-def test_links_are_listed_and_downloaded_but_not_followed(admin, fs, name, tmp_path):
-    archive, link = io.BytesIO(), tarfile.TarInfo('link')
-    link.type, link.linkname = tarfile.SYMTYPE, 'target'
-    with tarfile.open(fileobj=archive, mode='w') as tar:
-        tar.addfile(link)
-    admin('PUT', f'/add/{name}/?format=tar', archive.getvalue())
-    assert fs.info(f'{name}/link')['type'] == 'link'
-    with pytest.raises(OSError, match='symbolic links are not followed'):
-        fs.cat(f'{name}/link')
-    fs.get(f'{name}/', str(tmp_path), recursive=True)
-    assert os.readlink(tmp_path / 'link') == 'target'
+def test_a_change_has_markers(fs, name):
+    for content in b'1', b'2':
+        fs.pipe(f'{name}/a', content)
+    assert fs.info(f'{name}/a')['ETag'] != fs.info(f'{name}@1/a')['ETag']
+    assert [fs.modified(f'{name}{at}/a') for at in ('', '@1')] == [version.created for version in fs.versions(name)]
 
 
 def test_errors_are_those_of_python(admin, fs, name):
     fs.pipe(f'{name}/d/a', b'1')
-    for path in f'{name}/b', f'{name}/d/a/b', f'{name}@9/d/a', f'{name}-missing/a':
+    for path in f'{name}/b', f'{name}/d/a/b', f'{name}-missing/a':
         assert not fs.exists(path)
         for read in fs.cat_file, fs.open, fs.ls:
             with pytest.raises(FileNotFoundError):
+                read(path)
+    for path in f'{name}@9/d/a', f'{name}@tag/d/a', f'{name}-missing@1/a':
+        for read in fs.cat_file, fs.open, fs.ls, fs.exists, fs.glob:
+            with pytest.raises(VersionNotFoundError):
                 read(path)
     for call in fs.cat_file, fs.open, fs.rm, fs.touch:
         with pytest.raises(IsADirectoryError):

@@ -1,12 +1,14 @@
 import concurrent.futures
+import contextlib
 import errno
+import itertools
 import multiprocessing
 import pickle
 
 import fsspec
 import pytest
 
-from ingestd import VersionConflictError
+from ingestd import VersionConflictError, connection, journal, uploads
 
 
 @pytest.fixture
@@ -134,12 +136,42 @@ def test_the_rest_of_a_deleted_draft_is_not_committed(admin, fs, name):
     assert not fs.exists(name)
 
 
+def discard_drafts(admin, name):
+    drafts = [draft['name'] for draft in admin('GET', '/drafts') if draft['dataset'] == name]
+    return [admin('DELETE', f'/drafts?name={name}&owner=lab&draft={draft}') for draft in drafts]
+
+
+def test_a_call_stores_all_or_nothing_whenever_its_draft_ends(admin, fs, name, monkeypatch):
+    monkeypatch.setattr(uploads, '_REQUEST_FILES', 1)
+    attempt = connection.Connection.attempt
+    fs.mkdir(name)
+    for position in itertools.count():
+        requests = itertools.count()
+
+        async def discard_and_attempt(*arguments):
+            if next(requests) == position:
+                discard_drafts(admin, name)
+            return await attempt(*arguments)
+
+        files = {f'{name}/{position}/{path}': b'1' for path in 'ab'}
+        with monkeypatch.context() as patch:
+            patch.setattr(connection.Connection, 'attempt', discard_and_attempt)
+            try:
+                fs.pipe(files)
+            except OSError:
+                files = {}
+        assert fs.find(f'{name}/{position}') == list(files)
+        if next(requests) <= position:
+            break
+    assert files and position > 4
+
+
 def write_and_list(fs, path):
     fs.pipe(path, b'worker')
     return fs.ls(fs._parent(path), detail=False)
 
 
-@pytest.fixture(params=['fork', 'spawn'])
+@pytest.fixture(params=['fork', 'forkserver', 'spawn'])
 def workers(request):
     with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context(request.param)) as pool:
         yield pool
@@ -159,6 +191,44 @@ def test_a_pickled_instance_joins_its_transaction(fs, outside, name, workers):
         workers.submit(write_pickled, late, f'{name}/late').result()
     workers.submit(write_and_list, fs, f'{name}/c').result()
     assert fs.ls(name, detail=False) == [f'{name}/a', f'{name}/b', f'{name}/c']
+
+
+def write_url(path):
+    with fsspec.open(f'ingestd://{path}', 'wb') as file:
+        file.write(b'worker')
+
+
+@pytest.mark.parametrize('fails', [False, True])
+def test_a_process_that_starts_in_a_transaction_joins_it(fs, name, workers, fails):
+    fs.mkdir(name)
+    with contextlib.suppress(KeyError), fs.transaction:
+        list(workers.map(write_url, [f'{name}/a', f'{name}/b']))
+        assert len(fs.versions(name)) == 1 and len(fs.ls(name)) == 2
+        if fails:
+            raise KeyError
+    with pytest.raises(OSError, match='has ended'):
+        workers.submit(write_url, f'{name}/late').result()
+    assert (len(fs.versions(name)), len(fs.ls(name))) == ((1, 0) if fails else (2, 2))
+
+
+def test_the_loss_of_a_draft_that_only_workers_have_written_is_noticed(admin, fs, name, workers):
+    with pytest.raises(OSError, match='discarded or expired'), fs.transaction:
+        workers.submit(write_and_list, fs, f'{name}/a').result()
+        assert discard_drafts(admin, name)
+    assert not fs.exists(name)
+
+
+def test_a_worker_on_another_machine_needs_an_earlier_write(fs, name, monkeypatch):
+    fs.mkdir(name)
+    monkeypatch.setattr(journal.Journal, 'create', lambda: None)
+    with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context('fork')) as pool:
+        pool.submit(int).result()
+        with fs.transaction:
+            with pytest.raises(OSError, match='call makedirs'):
+                pool.submit(write_and_list, fs, f'{name}/a').result()
+            fs.makedirs(name, exist_ok=True)
+            pool.submit(write_and_list, fs, f'{name}/b').result()
+    assert fs.find(name) == [f'{name}/b']
 
 
 def write_pickled(pickled, path):

@@ -1,9 +1,9 @@
 import concurrent.futures
 import errno
-import gc
 import gzip
 import random
 import signal
+import tarfile
 import threading
 
 import fsspec
@@ -68,7 +68,6 @@ def test_put_counts_files(fs, name, tree):
     assert (progress.size, progress.value) == (4, 4)
 
 
-@pytest.mark.filterwarnings('ignore:.*was not stored')
 @pytest.mark.parametrize('size', [10, 5000])
 @pytest.mark.parametrize('mode, compression', [('wb', None), ('w', None), ('wb', 'gzip'), ('xb', None)])
 @pytest.mark.parametrize('through_url', [False, True])
@@ -101,12 +100,24 @@ def test_a_file_can_be_written_while_an_earlier_exception_is_handled(fs, name):
     assert fs.cat(f'{name}/report') == b'failed'
 
 
-@pytest.mark.parametrize('mode', ['wb', 'w'])
-def test_a_file_that_is_never_closed_is_not_stored(fs, name, mode):
-    with pytest.warns(RuntimeWarning, match='never closed'):
-        fs.open(f'{name}/a', mode).write(b'a' if 'b' in mode else 'a')
-        gc.collect()
-    assert not fs.exists(name)
+@pytest.mark.parametrize('mode, compression', [('wb', None), ('w', None), ('wb', 'gzip'), ('w', 'gzip')])
+def test_only_commit_stores_a_file_during_an_exception(fs, name, mode, compression):
+    closed, committed = [fs.open(f'{name}/{path}', mode, compression=compression) for path in ('closed', 'committed')]
+    committed.write(b'1' if 'b' in mode else '1')
+    try:
+        raise KeyError
+    except KeyError:
+        with pytest.raises(KeyError):
+            closed.close()
+        committed.commit()
+    assert fs.find(name) == [f'{name}/committed']
+    assert fs.open(f'{name}/committed', compression=compression).read() == b'1'
+
+
+def test_tarfile_writes_to_a_compressed_file(fs, name, tree):
+    with fs.open(f'{name}/a.tgz', 'wb', compression='gzip') as file, tarfile.open(fileobj=file, mode='w') as archive:
+        archive.add(tree / 'a', 'a')
+    assert tarfile.open(fileobj=fs.open(f'{name}/a.tgz')).getnames() == ['a']
 
 
 def test_a_failure_in_the_middle_of_a_call_stores_nothing(fs, name, tree, leftovers):

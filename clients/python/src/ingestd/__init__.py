@@ -1,7 +1,15 @@
 """An fsspec file system for the datasets of ingestd, with the protocol `ingestd://`."""
 
-from .errors import UnavailableError, VersionConflictError
+from .errors import LinkError, UnavailableError, VersionConflictError, VersionNotFoundError
 from .filesystem import IngestdFileSystem, Version
 from .transaction import Transaction
 
-__all__ = ['IngestdFileSystem', 'Transaction', 'UnavailableError', 'Version', 'VersionConflictError']
+__all__ = [
+    'IngestdFileSystem',
+    'LinkError',
+    'Transaction',
+    'UnavailableError',
+    'Version',
+    'VersionConflictError',
+    'VersionNotFoundError',
+]

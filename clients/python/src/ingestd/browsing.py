@@ -1,29 +1,35 @@
 """The part of the fsspec interface that lists and reads."""
 
+import contextlib
+import datetime
 import errno
-from glob import has_magic
+import os
+from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any
 
 from fsspec.asyn import AsyncFileSystem
 from fsspec.callbacks import DEFAULT_CALLBACK, Callback
 from fsspec.utils import isfilelike, stringify_path
 
-from . import transfers
-from .reading import Entry, Reader, RemoteFile
-from .tasks import blocking, each
-from .transfers import Paths, texts
+from . import local
+from .connection import Connection
+from .entries import Entry, describe, require_file, require_readable
+from .names import quote
+from .reading import Reader
+from .selection import Pair, Paths, Pattern, Selector, cycle_error, find, outermost, require_depth, texts
+from .tasks import Job, blocking, each
 
+# The path of a directory, and its subdirectories and files.
+Level = tuple[str, Any, Any]
 
-class _Info(dict[str, Any]):
-    """fsspec's description of an entry."""
-
-    entry: Entry
+_ABSENT = (FileNotFoundError, IsADirectoryError, NotADirectoryError)
 
 
 class BrowsingFileSystem(AsyncFileSystem):
-    """Lists and reads through the `Reader` of a subclass."""
+    """Lists and reads through the `Reader` of a subclass. It takes no refusal or outage for a missing path."""
 
     protocol = 'ingestd'
+    connection: Connection
 
     def _reader(self) -> Reader:
         raise NotImplementedError
@@ -37,136 +43,234 @@ class BrowsingFileSystem(AsyncFileSystem):
             raise ValueError(f'a path cannot contain "..": {path}')
         return '/'.join(names)
 
-    # Listing
+    def _require_path(self, path: str) -> str:
+        if not (path := self._strip_protocol(path)):
+            raise OSError(errno.EINVAL, 'a path must begin with the name of a dataset')
+        return path
 
-    @staticmethod
-    def describe(entry: Entry) -> dict[str, Any]:
-        """The result of `info`. Equal CIDs mean equal content."""
-        info = _Info(name=entry.name, type=entry.type, size=entry.size, cid=entry.cid or None)
-        info.entry = entry
-        return info
+    def _paths(self, paths: Paths) -> Any:
+        """Normalizes one path or a list. A final slash remains, because it means something in a copy or pattern."""
+        given = texts(paths)
+        if isinstance(given, list):
+            return [self._paths(path) for path in given]
+        return self._require_path(given) + '/' * given.endswith('/')
+
+    # Entries
 
     async def _info(self, path: str, **kwargs: Any) -> dict[str, Any]:
-        path = self._strip_protocol(path)
-        return self.describe(await self._reader().stat(path) if path else Entry('', 'directory', 0, ''))
+        return describe(await self._reader().stat(self._strip_protocol(path)))
 
-    async def _type(self, path: str) -> str | None:
-        """Unlike fsspec's tests, it does not take a refusal or an outage for a missing path."""
+    async def _entry(self, path: str, follow: bool = True) -> Entry | None:
         try:
-            return (await self._info(path))['type']
+            return await self._reader().stat(self._strip_protocol(path), follow)
         except FileNotFoundError:
             return None
 
     async def _isfile(self, path: str) -> bool:
-        return await self._type(path) == 'file'
+        entry = await self._entry(path)
+        return entry is not None and entry.type != 'directory'
 
     async def _isdir(self, path: str) -> bool:
-        return await self._type(path) == 'directory'
+        entry = await self._entry(path)
+        return entry is not None and entry.type == 'directory'
+
+    async def _lexists(self, path: str, **kwargs: Any) -> bool:
+        """Like `exists`, but also true for a link that cannot be followed."""
+        return await self._entry(path, follow=False) is not None
+
+    async def _modified(self, path: str) -> datetime.datetime:
+        """The time of the version that a path is in. A draft is always new, and a CID never changes."""
+        tree = (await self._reader().stat(self._require_path(path))).tree
+        if tree.draft:
+            return datetime.datetime.now(datetime.UTC)
+        if tree.version is None:
+            return datetime.datetime.fromtimestamp(0, datetime.UTC)
+        route = f'/catalog/{quote(tree.dataset, safe="")}/versions/{tree.version}'
+        version = await self.connection.get(route, {'owner': tree.owner})
+        return datetime.datetime.fromisoformat(version['pin']['created'])
+
+    # Listing
 
     async def _ls(self, path: str, detail: bool = True, **kwargs: Any) -> list[Any]:
         """Lists a directory, or with an empty path the datasets."""
         path, reader = self._strip_protocol(path), self._reader()
         if not path:
-            entries = [Entry(name, 'directory', 0, '') for name in await reader.datasets()]
+            entries = [Entry(name, 'directory') for name in await reader.datasets()]
+        elif (entry := await reader.stat(path)).type == 'directory':
+            entries = await find(reader, entry, 1, should_follow=lambda name: detail)
         else:
-            entry = await reader.stat(path)
-            entries = await reader.walk(entry, 1) if entry.type == 'directory' else [entry]
-        return [self.describe(entry) if detail else entry.name for entry in entries]
+            entries = [entry]
+        return [describe(entry) if detail else entry.name for entry in entries]
 
     async def _find(
         self, path: str, maxdepth: int | None = None, withdirs: bool = False, detail: bool = False, **kwargs: Any
     ) -> Any:
         """Lists the files below a path, all from one version."""
-        if maxdepth is not None and maxdepth < 1:
-            raise ValueError('maxdepth must be at least 1')
-        path, reader = self._strip_protocol(path), self._reader()
+        require_depth(maxdepth)
+        entries = [top] if (top := await self._entry(path)) and top.name else []
+        if top and top.type == 'directory':
+            entries += await find(self._reader(), top, maxdepth)
+        return _listing([entry for entry in entries if withdirs or entry.type != 'directory'], detail)
 
-        async def tree(top: str, depth: int | None) -> list[Entry]:
-            try:
-                entry = await reader.stat(top)
-            except FileNotFoundError:
-                return []
-            return [entry, *await reader.walk(entry, depth)] if entry.type == 'directory' and depth != 0 else [entry]
-
-        if path:
-            trees = [await tree(path, maxdepth)]
+    async def _glob(self, path: str, maxdepth: int | None = None, detail: bool = False, **kwargs: Any) -> Any:
+        """Lists the matches of a pattern, all from one version. A name that exists is no pattern."""
+        require_depth(maxdepth)
+        reader, stripped = self._reader(), self._strip_protocol(path)
+        if pattern := await Pattern.of(reader, stripped + '/' * stringify_path(path).endswith('/')):
+            entries = await pattern.matches(reader, maxdepth)
         else:
-            trees = await each(lambda name: tree(name, maxdepth and maxdepth - 1), await reader.datasets())
-        entries = [entry for found in trees for entry in found if withdirs or entry.type != 'directory']
-        return {entry.name: self.describe(entry) for entry in entries} if detail else [entry.name for entry in entries]
+            entries = [entry] if (entry := await self._entry(stripped)) else []
+        withdirs = kwargs.get('withdirs', True)
+        return _listing([entry for entry in entries if withdirs or entry.type != 'directory'], detail)
 
     async def _du(self, path: str, total: bool = True, maxdepth: int | None = None, **kwargs: Any) -> Any:
         found = await self._find(path, maxdepth, **{**kwargs, 'detail': True})
         sizes = {name: info['size'] for name, info in found.items()}
         return sum(sizes.values()) if total else sizes
 
-    async def _select(self, source: str | list[str], recursive: bool, maxdepth: int | None) -> list[Entry]:
-        """The entries that paths or patterns match, and with `recursive` those below them."""
-        if maxdepth is not None and maxdepth < 1:
-            raise ValueError('maxdepth must be at least 1')
+    async def _expand_path(
+        self, path: Paths, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any
+    ) -> list[str]:
+        """fsspec's wrappers call it. Without `recursive`, a literal path need not exist."""
+        require_depth(maxdepth)
+        given, reader = self._paths(path), self._reader()
+
+        async def expand(path: str) -> list[str]:
+            pattern, depth = await Pattern.of(reader, path), maxdepth
+            names = [entry.name for entry in await pattern.matches(reader, depth)] if pattern else [path.rstrip('/')]
+            depth = depth - 1 if depth and pattern else depth
+            if not recursive or depth == 0:
+                return names
+            return [name for found in await each(lambda top: self._find(top, depth, True), names) for name in found]
+
+        expanded = await each(expand, [given] if isinstance(given, str) else given)
+        if not any(expanded):
+            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), path)
+        return sorted({name for names in expanded for name in names})
+
+    async def _walk(
+        self,
+        path: str,
+        maxdepth: int | None = None,
+        topdown: bool = True,
+        on_error: str | Callable[[OSError], object] = 'omit',
+        detail: bool = False,
+        **kwargs: Any,
+    ) -> AsyncIterator[Level]:
+        """Like `os.walk`, in one version. By default it omits only a missing path. A function gets all errors."""
+        require_depth(maxdepth)
         reader = self._reader()
 
-        async def select(pattern: str) -> list[Entry]:
-            depth = maxdepth
-            if has_magic(pattern):
-                matches = [info.entry for info in (await self._glob(pattern, maxdepth, detail=True)).values()]
-                depth = maxdepth and maxdepth - 1
-            else:
-                matches = [await reader.stat(self._require_path(pattern))]
-            if not matches:
-                raise FileNotFoundError(errno.ENOENT, 'nothing matches this pattern', pattern)
-            tops = outermost(matches) if depth is None else matches
-            directories = [entry for entry in tops if entry.type == 'directory' and recursive and depth != 0]
-            trees = await each(lambda directory: reader.walk(directory, depth), directories)
-            found = {entry.name: entry for entries in [matches, *trees] for entry in entries}
-            return [found[name] for name in sorted(found)]
+        @contextlib.contextmanager
+        def handling_errors() -> Iterator[None]:
+            try:
+                yield
+            except OSError as error:
+                if callable(on_error):
+                    on_error(error)
+                elif on_error == 'raise' or not isinstance(error, FileNotFoundError):
+                    raise
 
-        selected = await each(select, [source] if isinstance(source, str) else source)
-        return [entry for entries in selected for entry in entries]
+        async def descend(top: Entry, parents: list[Entry]) -> AsyncIterator[Level]:
+            children = None
+            with handling_errors():
+                if maxdepth is None and any((top.tree, top.path) == (above.tree, above.path) for above in parents):
+                    raise cycle_error(top)
+                children = await find(reader, top, 1) if top.type == 'directory' else [top]
+            if children is None:
+                return
+            is_last = len(parents) + 1 == maxdepth
+            for child in [] if is_last else children:
+                with handling_errors():
+                    require_readable(child)
+            named = {child.name[len(top.name) :].lstrip('/'): child for child in children}
+            directories = {name: describe(child) for name, child in named.items() if child.type == 'directory'}
+            files = {name: describe(child) for name, child in named.items() if child.type != 'directory'}
+            level: Level = (top.name, directories, files) if detail else (top.name, list(directories), list(files))
+            if topdown:
+                yield level
+            # The caller may have removed names.
+            for name in [] if is_last else level[1]:
+                async for below in descend(named[name], [*parents, top]):
+                    yield below
+            if not topdown:
+                yield level
 
-    def _require_path(self, path: str) -> str:
-        if not (path := self._strip_protocol(path)):
-            raise OSError(errno.EINVAL, 'a path must begin with the name of a dataset')
-        return path
+        start = None
+        with handling_errors():
+            start = await reader.stat(self._strip_protocol(path))
+        if start:
+            async for level in descend(start, []):
+                yield level
+
+    def walk(self, path: str, *args: Any, **kwargs: Any) -> Iterator[Level]:
+        """The blocking form of `_walk`."""
+        levels = self._walk(path, *args, **kwargs)
+
+        async def step() -> Level | None:
+            return await anext(levels, None)
+
+        while level := Job(step(), self.loop).result():
+            yield level
 
     # Reading
 
     async def _cat_file(self, path: str, start: int | None = None, end: int | None = None, **kwargs: Any) -> bytes:
         return await self._reader().cat(self._require_path(path), start, end)
 
-    async def _cat(self, path: Paths, recursive: bool = False, on_error: str = 'raise', **kwargs: Any) -> Any:
+    async def _cat(
+        self,
+        path: Paths,
+        recursive: bool = False,
+        on_error: str = 'raise',
+        batch_size: int | None = None,
+        start: int | None = None,
+        end: int | None = None,
+        **kwargs: Any,
+    ) -> Any:
         """Reads one file, or several into a dictionary. Patterns and `recursive` select only files."""
-        source = texts(path)
-        if not recursive and not (isinstance(source, str) and has_magic(source)):
-            return await super()._cat(source, on_error=on_error, **kwargs)
-        reader = self._reader()
-        entries = await self._select(source, recursive, None)
-        files = [entry for entry in entries if entry.type != 'directory']
-        wanted = slice(kwargs.get('start'), kwargs.get('end'))
+        source, reader = self._paths(path), self._reader()
 
-        async def read(file: Entry) -> bytes | OSError:
+        async def select(path: str) -> dict[str, Entry | None]:
+            """`None` stands for a path that the read itself finds, or reports as missing."""
+            if pattern := await Pattern.of(reader, path):
+                entries = await pattern.matches(reader, None)
+            else:
+                entries = [entry] if recursive and (entry := await self._entry(path)) else []
+            if not entries:
+                return {path.rstrip('/'): None}
+            tops = [entry for entry in entries if recursive and entry.type == 'directory']
+            entries += [entry for top in outermost(tops) for entry in await find(reader, top, None)]
+            return {entry.name: entry for entry in entries if entry.type != 'directory'}
+
+        async def read(name: str) -> bytes | OSError:
             try:
-                return await reader.read(file, *wanted.indices(file.size)[:2])
+                if not (file := files[name]):
+                    return await reader.cat(name, start, end)
+                return await reader.read(file, *slice(start, end).indices(file.size)[:2])
             except OSError as error:
-                if on_error == 'raise':
+                # Only a missing file may be omitted, because mappers take an omission for an absent key.
+                if on_error == 'raise' or on_error == 'omit' and not isinstance(error, _ABSENT):
                     raise
                 return error
 
-        results = dict(zip((file.name for file in files), await each(read, files)))
-        if isinstance(source, str) and list(results) == [self._strip_protocol(source)]:
+        selected = await each(select, [source] if isinstance(source, str) else source)
+        files = {name: entry for found in selected for name, entry in found.items()}
+        results = dict(zip(files, await each(read, files, self._concurrency(batch_size, 32))))
+        if isinstance(source, str) and list(results) == [source.rstrip('/')]:
             return results.popitem()[1]
         return {name: data for name, data in results.items() if on_error != 'omit' or isinstance(data, bytes)}
 
-    async def _get_file(self, rpath: str, lpath: Any, callback: Callback = DEFAULT_CALLBACK, **kwargs: Any) -> None:
+    async def _get_file(
+        self, rpath: str, lpath: Any = None, callback: Callback = DEFAULT_CALLBACK, outfile: Any = None, **kwargs: Any
+    ) -> None:
         """Downloads a file to a local path or a file object."""
         reader = self._reader()
         entry = await reader.stat(self._require_path(rpath))
-        if not isfilelike(lpath):
-            return await transfers.save(reader, entry, stringify_path(lpath), callback)
-        callback.set_size(entry.size)
-        async for chunk in RemoteFile(reader, entry).chunks(0):
-            lpath.write(chunk)
-            callback.relative_update(len(chunk))
+        if isfilelike(lpath) or outfile is not None:
+            await local.write_to(reader, entry, lpath if isfilelike(lpath) else outfile, callback)
+        else:
+            await local.save(reader, entry, local.absolute(stringify_path(lpath)), callback)
 
     async def _get(
         self,
@@ -179,35 +283,32 @@ class BrowsingFileSystem(AsyncFileSystem):
         **kwargs: Any,
     ) -> None:
         """Downloads files concurrently. A directory or a pattern is read from one version."""
-        source, target, reader = texts(rpath), texts(lpath), self._reader()
-        if isinstance(source, list) and isinstance(target, list):
-            entries = await each(reader.stat, map(self._require_path, source))
-        else:
-            entries = await self._select(source, recursive, maxdepth)
-            if not recursive or maxdepth is not None:
-                entries = [entry for entry in entries if entry.type != 'directory']
-        pairs = list(zip(entries, transfers.local_destinations(source, entries, target)))
+        source, target, reader = self._paths(rpath), local.absolute(texts(lpath)), self._reader()
+        is_directory = isinstance(target, str) and (target.endswith('/') or os.path.isdir(target))
+        pairs = await Selector(reader, recursive, maxdepth).pairs(source, target, is_directory)
+        local.check_destinations(pairs, source, target)
+        for entry, _ in pairs:
+            if entry.type == 'other' or entry.type == 'link' and not recursive:
+                require_file(entry)
 
-        async def save(pair: tuple[Entry, str]) -> None:
+        async def save(pair: Pair) -> None:
             with callback.branched(pair[0].name, pair[1]) as child:
-                await transfers.save(reader, *pair, child)
+                await local.save(reader, *pair, child)
             callback.relative_update(1)
 
         callback.set_size(len(pairs))
-        limit = max(0, batch_size or self.batch_size or 0) or 16
         # Links come last, so that no file is written through one.
-        await each(save, [pair for pair in pairs if pair[0].type != 'link'], limit)
+        await each(save, [pair for pair in pairs if pair[0].type != 'link'], self._concurrency(batch_size, 16))
         await each(save, [pair for pair in pairs if pair[0].type == 'link'], 1)
 
+    def _concurrency(self, batch_size: int | None, default: int) -> int:
+        return max(0, batch_size or self.batch_size or 0) or default
+
+    lexists = blocking(_lexists)
+    modified = blocking(_modified)
     get = blocking(_get)
     get_file = blocking(_get_file)
 
 
-def outermost(entries: list[Entry]) -> list[Entry]:
-    """Omits the entries that are below another one."""
-    by_name = {entry.name: entry for entry in entries}
-
-    def has_ancestor(name: str) -> bool:
-        return any(name[:end] in by_name for end, character in enumerate(name) if character == '/')
-
-    return [entry for name, entry in by_name.items() if not has_ancestor(name)]
+def _listing(entries: list[Entry], detail: bool) -> Any:
+    return {entry.name: describe(entry) for entry in entries} if detail else [entry.name for entry in entries]

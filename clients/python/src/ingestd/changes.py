@@ -3,15 +3,17 @@
 import contextlib
 import functools
 from collections.abc import Awaitable, Callable, Iterator
-from urllib.parse import quote
 
 from fsspec.callbacks import Callback
 
 from . import uploads
 from .connection import Connection, Query, Request
-from .drafts import Draft, Location, report_warning
+from .drafts import Draft, report_warning
+from .entries import Entry, Location
 from .errors import UnavailableError
-from .reading import Entry, Reader, RemoteFile
+from .names import basename, is_utf8, join, quote, require_utf8
+from .reading import Reader, RemoteFile
+from .sources import Symlink
 from .tasks import each
 from .uploads import Files
 
@@ -31,10 +33,15 @@ class Change:
     def __init__(self, connection: Connection, transaction: Draft | None) -> None:
         self.draft = transaction or Draft(connection)
         self._connection = connection
-        self._is_in_transaction = transaction is not None
-        self._uses_draft = self._is_in_transaction
+        self.is_in_transaction = transaction is not None
+        self._uses_draft = self.is_in_transaction
         self._steps: list[Step] = []
         self._created: list[Location] = []
+
+    @property
+    def needs_opening(self) -> bool:
+        """Whether it is in a transaction that has written nothing, which workers on other machines cannot join yet."""
+        return self.is_in_transaction and self.draft.id is None
 
     async def locate(self, paths: list[str]) -> list[Location]:
         """Splits the paths that the change writes to."""
@@ -58,26 +65,23 @@ class Change:
 
     def remove(self, locations: list[Location]) -> None:
         """Removes files and whole directories."""
-        for paths in _batches([location.path for location in locations]):
+        for paths in _batches([require_utf8(location.path) for location in locations]):
             self._edit('remove', {'path': paths})
 
     def move(self, source: Location, target: Location) -> None:
         """Moves a file or a whole directory."""
-        self._edit('move', {'from': source.path or '.', 'to': target.path or '.'})
+        self._edit('move', {'from': require_utf8(source.path) or '.', 'to': require_utf8(target.path) or '.'})
 
     async def copy(self, reader: Reader, source: Entry, target: Location) -> None:
-        """Copies a file or a whole directory. Content that only a draft has passes through the client."""
-        reference, owner = source.reference, source.owner
-        if source.location:
-            version, committed = await self.draft.committed_entry(source.location)
-            is_committed = committed and committed == (await self.draft.describe(source.location)).get('entry')
-            reference = f'{source.location.dataset}@{version}/{source.location.path}' if is_committed else None
-        if reference:
-            self._edit('copy', {'from': reference, 'from-owner': owner, 'to': target.path or '.'})
+        """Copies a file, a link or a whole directory. What no parameter can name passes through the client."""
+        if is_utf8(source.path + target.path) and (reference := await self._reference(source)):
+            self._edit('copy', {'from': reference, 'from-owner': source.tree.owner, 'to': target.path or '.'})
+        elif source.type == 'link':
+            self.store({target: Symlink((await reader.link_target(source)).encode(errors='surrogateescape'))})
         elif source.type != 'directory':
             self.store({target: RemoteFile(reader, source)})
         elif children := await reader.walk(source, 1):
-            await each(lambda child: self.copy(reader, child, target / child.name.rpartition('/')[2]), children)
+            await each(lambda child: self.copy(reader, child, target / basename(child.name)), children)
         else:
             self.store({target: None})
 
@@ -85,22 +89,29 @@ class Change:
         """Runs the steps."""
         if not self._steps:
             return
-        query = self.begin()
+        self.begin()
         try:
+            query = await self.query()
             await each(lambda step: step(query), self._steps, concurrency)
         except BaseException as error:
             await self.abandon(error)
             raise
         await self.finish()
 
-    def begin(self) -> Query:
-        """Returns the parameters of the writes. `finish` or `abandon` must follow."""
-        self._uses_draft = self._is_in_transaction or len(self._steps) > 1 or bool(self._created)
+    def begin(self) -> None:
+        """Precedes the writes. `finish` or `abandon` must follow."""
+        self._uses_draft = self.is_in_transaction or len(self._steps) > 1 or bool(self._created)
         self.draft.running.add(self)
         if self.draft.has_ended:
             self._release(has_stored=False)
             raise self.draft.gone()
-        return self.draft.query if self._uses_draft else {}
+
+    async def query(self) -> Query:
+        """The parameters of a write."""
+        if not self._uses_draft:
+            return {}
+        await self.draft.open()
+        return self.draft.query
 
     async def finish(self) -> None:
         """Ends a change whose writes have all succeeded."""
@@ -109,8 +120,10 @@ class Change:
                 raise self.draft.gone()
             if self._uses_draft:
                 await self.draft.confirm_write()
+            elif self.draft.dataset:
+                self._connection.seen.names.add(self.draft.dataset)
             self._release(has_stored=True)
-            if self._uses_draft and not self._is_in_transaction:
+            if self._uses_draft and not self.is_in_transaction:
                 await self.draft.commit()
         except BaseException as error:
             self.draft.failure = error
@@ -123,8 +136,19 @@ class Change:
         if error and (len(self._steps) > 1 or not was_refused):
             self.draft.failure = error
         self._release(has_stored=False)
-        if self._uses_draft and (self.draft.has_ended or not self._is_in_transaction):
+        # A worker has no other way to prevent the commit.
+        is_failed_worker = self.draft.is_joined and self.draft.failure
+        if self._uses_draft and (self.draft.has_ended or not self.is_in_transaction or is_failed_worker):
             await self.draft.discard()
+
+    async def _reference(self, source: Entry) -> str | None:
+        """The name of an entry in a version. `None` if only the draft has its content."""
+        tree, version = source.tree, source.tree.version
+        if tree.draft:
+            version, committed = await self.draft.committed_entry(source.location)
+            if not committed or committed != (await self.draft.describe(source.location)).get('entry'):
+                return None
+        return join(f'{tree.dataset}@{version}' if version else f'{tree.root}', source.path)
 
     def _release(self, has_stored: bool) -> None:
         for location in self._created:

@@ -3,12 +3,13 @@
 import asyncio
 import contextlib
 import dataclasses
+import errno
 import json
 import logging
 import math
 import os
-import pathlib
 import random
+import ssl
 import time
 import uuid
 from collections.abc import Callable, Mapping
@@ -19,9 +20,13 @@ import aiohttp
 from aiohttp.abc import AbstractStreamWriter
 from yarl import URL
 
-from . import errors
+from . import credentials, errors
 from .errors import UnavailableError
+from .names import require_utf8
 from .pool import Pool
+from .proxies import proxy_for
+from .seen import SeenDatasets
+from .settings import Account
 from .sources import Source
 
 Query = Mapping[str, str | int | list[str] | None]
@@ -35,17 +40,6 @@ _PROBE_INTERVAL_SECONDS = 15
 _PROBE_TIMEOUT_SECONDS = 10
 # How long the cleanup after an error retries.
 CLEANUP_SECONDS = 3
-
-
-@dataclasses.dataclass(frozen=True)
-class Account:
-    """Where requests go, and on whose behalf."""
-
-    addresses: tuple[str, ...]
-    token: str | None = dataclasses.field(repr=False)
-    token_file: str | None
-    ca_file: str | None
-    owner: str | None
 
 
 @dataclasses.dataclass
@@ -74,7 +68,15 @@ class Reply:
 
     def lines(self) -> list[dict[str, Any]]:
         """The JSON objects of the body."""
-        return [json.loads(line) for line in self.body.splitlines() if line]
+        return json_lines(self.body)
+
+
+def json_lines(body: bytes) -> list[dict[str, Any]]:
+    """Parses one JSON object per line."""
+    try:
+        return [json.loads(line) for line in body.splitlines() if line]
+    except ValueError:
+        raise OSError(errno.EIO, f'{body[:40]!r} is no response of ingestd; check api or INGEST_API') from None
 
 
 class Connection:
@@ -86,11 +88,17 @@ class Connection:
         self.retry_for = retry_for
         self.has_responded = False
         self._address = account.addresses[0]
-        self._token = self._read_token()
+        self.seen = SeenDatasets(account)
+        self.proxies = {address: proxy_for(address) for address in account.addresses}
+        self._token_file = credentials.token_file(account.token_file) if account.token_file else None
+        self._ca_file = credentials.ca_file(account.ca_file) if account.ca_file else None
+        for file in self._token_file, self._ca_file:
+            if file:
+                file.load()
 
     async def get(self, path: str, query: Query) -> dict[str, Any]:
         """Reads one JSON object."""
-        return json.loads((await self.call(Request('GET', path, query))).body)
+        return (await self.call(Request('GET', path, query))).lines()[0]
 
     async def pages(self, path: str, query: Query) -> list[dict[str, Any]]:
         """Reads the JSON lines of all pages of a list."""
@@ -117,11 +125,11 @@ class Connection:
 
     async def attempt(self, request: Request, sink: Sink | None = None) -> Reply:
         """Sends a request once. After an `UnavailableError`, the next one goes to another address."""
-        pool = await Pool.current(self.account.ca_file)
-        async with pool.uploads if request.body else contextlib.nullcontext(), pool.requests:
-            address, token = self._address, self._token
+        pool = await Pool.current()
+        async with pool.uploads if request.body else contextlib.nullcontext(), pool.requests, pool.session() as session:
+            address, token = self._address, self._token()
             try:
-                return await _Exchange(self, pool.session, address, request).run(token, sink)
+                return await _Exchange(self, session, address, request).run(token, sink)
             except UnavailableError:
                 addresses = self.account.addresses
                 if self._address == address:
@@ -130,20 +138,20 @@ class Connection:
             except PermissionError as error:
                 if errors.code_of(error) != 'unauthorized':
                     raise
-                # The token may have been rotated.
-                self._token = self._read_token()
-                if self._token == token:
+                # The token may have been rotated meanwhile.
+                if token == (self._token_file.load() if self._token_file else self.account.token):
                     error.add_note('Set INGEST_TOKEN_FILE or token_file to a file with a valid token.')
                     raise
         return await self.attempt(request, sink)
 
-    def _read_token(self) -> str | None:
-        path = self.account.token_file
-        try:
-            return pathlib.Path(path).read_text().strip() if path else self.account.token
-        except OSError as error:
-            # Callers would take a FileNotFoundError for a missing path in a dataset.
-            raise OSError(f'cannot read the token file {path}: {error.strerror}') from None
+    def authorities(self) -> ssl.SSLContext:
+        """The certificates to trust now."""
+        if self._ca_file:
+            return self._ca_file.current()
+        return credentials.system_authorities(os.environ.get('SSL_CERT_FILE'), os.environ.get('SSL_CERT_DIR'))
+
+    def _token(self) -> str | None:
+        return self._token_file.current() if self._token_file else self.account.token
 
 
 class Retries:
@@ -180,6 +188,7 @@ class _Exchange:
         self._connection = connection
         self._session = session
         self._address = address
+        self._proxy = connection.proxies[address]
         self.request = request
         self.active_at = time.monotonic()
         # aiohttp would report it as a failure of the connection.
@@ -204,12 +213,18 @@ class _Exchange:
             # Some of aiohttp's errors hold the request's headers, and thus the token.
             reason = error.message if isinstance(error, aiohttp.ClientResponseError) else str(error)
             advice = '' if self._connection.has_responded else '; check INGEST_API or api'
-            raise UnavailableError(f'no response from {self._address}: {reason or "timeout"}{advice}') from None
+            route = f'{self._address} through HTTPS_PROXY {self._proxy.url}' if self._proxy else self._address
+            raise UnavailableError(f'no response from {route}: {reason or "timeout"}{advice}') from None
+
+    def _route(self) -> dict[str, Any]:
+        options = {'proxy': self._proxy.url, 'proxy_headers': self._proxy.headers} if self._proxy else {}
+        return {**options, 'ssl': self._connection.authorities()} if self._address.startswith('https:') else {}
 
     async def _send(self, token: str | None, sink: Sink | None) -> Reply:
         request = self.request
         query = {name: value for name, value in request.query.items() if value is not None}
-        url = URL(f'{self._address}{request.path}?{urlencode(query, doseq=True, quote_via=quote)}', encoded=True)
+        parameters = urlencode(query, doseq=True, quote_via=_quote_parameter)
+        url = URL(f'{self._address}{request.path}?{parameters}', encoded=True)
         body = _Body(self, request.body) if request.body else None
         async with self._session.request(
             request.method,
@@ -218,6 +233,7 @@ class _Exchange:
             data=body,
             allow_redirects=False,
             expect100=request.body is not None and request.body.size > 1 << 20,
+            **self._route(),
         ) as response:
             self._connection.has_responded = True
             if response.status >= 300:
@@ -245,8 +261,9 @@ class _Exchange:
 
     async def _is_alive(self) -> bool:
         try:
-            async with asyncio.timeout(_PROBE_TIMEOUT_SECONDS), self._session.get(f'{self._address}/livez'):
-                return True
+            async with asyncio.timeout(_PROBE_TIMEOUT_SECONDS):
+                async with self._session.get(f'{self._address}/livez', **self._route()):
+                    return True
         except (aiohttp.ClientError, TimeoutError):
             return False
 
@@ -283,27 +300,5 @@ class _Body(aiohttp.Payload):
         raise TypeError('an upload is not text')
 
 
-def account_from(
-    api: str | list[str] | None, token: str | None, token_file: str | None, ca_file: str | None, owner: str | None
-) -> Account:
-    """Completes the options of a file system with the environment variables of `ingest-cli`."""
-    api = api or os.environ.get('INGEST_API') or 'http://127.0.0.1:9094'
-    addresses = [_address(text.strip()) for text in (api.split(',') if isinstance(api, str) else api)]
-    if token and token_file:
-        raise ValueError('specify either token or token_file')
-    token_file = None if token else token_file or os.environ.get('INGEST_TOKEN_FILE')
-    ca_file = ca_file or os.environ.get('INGEST_CA_FILE')
-    return Account(tuple(dict.fromkeys(addresses)), token, _absolute(token_file), _absolute(ca_file), owner)
-
-
-def _address(text: str) -> str:
-    url = URL(text if '://' in text else f'http://{text}')
-    if url.user or url.password:
-        raise ValueError('an address cannot contain credentials; use token_file')
-    if url.scheme not in ('http', 'https') or not url.host or url.query_string:
-        raise ValueError(f'invalid address {text!r} in api or INGEST_API; expected https://HOST:PORT')
-    return str(url).rstrip('/')
-
-
-def _absolute(path: str | None) -> str | None:
-    return os.path.abspath(os.path.expanduser(path)) if path else None
+def _quote_parameter(text: Any, *_: object) -> str:
+    return quote(require_utf8(text), safe='')

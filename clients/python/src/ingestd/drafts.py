@@ -1,50 +1,48 @@
 """The draft that collects the writes of a transaction, or of one call that needs several requests."""
 
-import dataclasses
+import contextlib
 import errno
 import os
+import threading
 import time
 import uuid
+from collections.abc import Mapping
 from typing import Any
 
 from .connection import CLEANUP_SECONDS, Connection, Query, Request, log
-from .errors import VersionConflictError, code_of
+from .entries import Location
+from .errors import VersionConflictError, VersionNotFoundError, code_of
+from .journal import Journal, Record
+from .names import quote, split_utf8
+from .sources import Form, Source
 from .tasks import each
 
 
-@dataclasses.dataclass(frozen=True)
-class Location:
-    """A path in one of the caller's datasets. It is empty for the top directory."""
-
-    dataset: str
-    path: str
-
-    def __truediv__(self, name: str) -> 'Location':
-        return Location(self.dataset, f'{self.path}/{name}'.lstrip('/'))
-
-    def __str__(self) -> str:
-        return f'{self.dataset}/{self.path}'.rstrip('/')
-
-
 class Draft:
-    """A draft with a unique name. Its first write creates it on the service, and selects its dataset."""
+    """A draft with a unique name. Its first write selects its dataset.
+
+    A write names it only by its name, and creates it again if it was discarded or has expired. So every process learns
+    its ID before it writes, and the commit requires that ID.
+    """
 
     def __init__(self, connection: Connection, message: str | None = None, if_version: int | None = None) -> None:
         self.connection = connection
         self.name = f'python-{uuid.uuid4().hex}'
         self.dataset: str | None = None
-        # The service's ID. It differs if the draft was deleted, and a later write has created it again.
         self.id: int | None = None
         # The process that commits it.
         self.process: int | None = os.getpid()
         # Whether other processes may write to it.
         self.is_shared = False
+        # If it was shared before it had an ID.
+        self.journal: Journal | None = None
         self.has_ended = False
         # A failure that may have left a part of a call's writes in the draft.
         self.failure: BaseException | None = None
         self.running: set[object] = set()
         # Exclusive creations in progress.
         self.claimed: set[Location] = set()
+        self._sharing = threading.Lock()
         self._message = message
         self._if_version = if_version
         self._is_temporary: bool | None = None
@@ -61,6 +59,31 @@ class Draft:
     def query(self) -> Query:
         """The parameters that send a write to this draft."""
         return {'draft': self.name, 'temporary': 'true' if self._is_temporary else None}
+
+    def share(self) -> None:
+        """Prepares for writes of other processes."""
+        if self.is_joined:
+            return
+        with self._sharing:
+            self.is_shared = True
+            # Without a journal, the other processes refuse to write.
+            with contextlib.suppress(OSError):
+                if self.id is None and not self.journal and not self.has_ended:
+                    self.journal = Journal.create()
+
+    async def open(self) -> None:
+        """Creates the draft with a write that changes nothing, and learns its ID. It must have a dataset."""
+        self._read_journal()
+        if self.id is not None or self.dataset is None:
+            return
+        await self.connection.call_once(form_request(self.dataset, {'': None}, self.query))
+        record = (self.dataset, (await self._stored()).get('id', 0))
+        if self.journal:
+            try:
+                self.journal.append(record)
+            except OSError:
+                raise self.gone() from None
+        self._identify([record])
 
     async def describe(self, location: Location, *, committed: bool = False) -> dict[str, Any]:
         """The dataset's newest version and its entry at a path, by default with this draft applied."""
@@ -80,7 +103,7 @@ class Draft:
         if '' in paths:
             raise OSError(errno.EINVAL, 'a path must begin with the name of a dataset')
         if self._is_temporary is None:
-            await self._bind(paths[0])
+            await self._bind(split_utf8(paths[0])[0])
         # One request for each directory.
         await each(self._split, {path.rpartition('/')[0]: path for path in paths}.values())
         locations = [await self._split(path) for path in paths]
@@ -97,8 +120,10 @@ class Draft:
             return None
         try:
             location = await self._split(path)
-        except NotADirectoryError as error:
-            raise FileNotFoundError(errno.ENOENT, 'a parent of this path is a file', path) from error
+        except NotADirectoryError:
+            # A parent is a file, or a link that a read follows.
+            parent, _, name = path.rpartition('/')
+            return (above := await self.view(parent)) and above / name
         except OSError as error:
             # The path names a version.
             if code_of(error) == 'bad-parameter':
@@ -126,9 +151,9 @@ class Draft:
         del self._created[location]
 
     async def confirm_write(self) -> None:
-        """Learns the draft's ID. Another process compares it each time, since it cannot see the transaction end."""
-        if self.id is None or self.is_joined:
-            self._identify(await self._stored(self.dataset))
+        """Another process than the committing one cannot see the transaction end, so it checks after each write."""
+        if self.is_joined:
+            await self._stored()
 
     async def commit(self) -> int | None:
         """Returns the dataset's newest version afterwards, or `None` if nothing was written."""
@@ -137,9 +162,18 @@ class Draft:
             raise OSError(errno.EIO, 'nothing was committed, because a write failed midway') from self.failure
         if self.running:
             raise OSError(errno.EBUSY, 'nothing was committed, because a file is still open or being written')
-        self._identify(await self._all_stored())
+        try:
+            records = self._close_journal()
+        except OSError as error:
+            raise OSError(errno.EIO, 'nothing was committed, because the record of the workers is lost') from error
+        self._identify(records)
         if self.id is None:
             return None
+        # The service would commit it, but only the commit acknowledges these writes.
+        if (await self._stored())['health'] == 'unavailable':
+            raise OSError(
+                errno.EIO, 'nothing was committed, because disks or servers with the written data have failed'
+            )
         if self._if_version is not None or not self._created:
             return await self._send_commit(self._if_version)
         deadline = time.monotonic() + self.connection.retry_for
@@ -153,22 +187,25 @@ class Draft:
     async def discard(self) -> None:
         """Deletes the draft. It only logs a failure, which must not hide the caller's error."""
         self.has_ended = True
-        try:
-            for draft in await self._all_stored(CLEANUP_SECONDS):
-                request = Request('DELETE', '/drafts', {'name': draft['dataset'], 'draft': self.name})
+        datasets = {self.dataset} if self.dataset else set()
+        with contextlib.suppress(OSError):
+            datasets.update(dataset for dataset, _ in self._close_journal())
+        for dataset in datasets:
+            try:
+                request = Request('DELETE', '/drafts', {'name': dataset, 'draft': self.name})
                 await self.connection.call(request, CLEANUP_SECONDS)
-        except OSError as error:
-            if code_of(error) in ('draft-not-found', 'pin-not-found'):
-                return
-            advice = 'it will expire' if self._is_temporary else 'remove it with ingest-cli draft discard'
-            log.warning('cannot discard the draft %s of %s; %s: %s', self.name, self.dataset, advice, error)
+            except OSError as error:
+                if code_of(error) not in ('draft-not-found', 'pin-not-found'):
+                    advice = 'it will expire' if self._is_temporary else 'remove it with ingest-cli draft discard'
+                    log.warning('cannot discard the draft %s of %s; %s: %s', self.name, dataset, advice, error)
 
     async def _split(self, path: str) -> Location:
         """Only the service knows where a dataset's name ends, because the name can contain slashes."""
         parent, _, name = path.rpartition('/')
         if parent in self._directories:
             return self._directories[parent] / name
-        return self._remember(path, await self._target(path))
+        head, rest = split_utf8(path)
+        return self._remember(head, await self._target(head)) / rest
 
     async def _target(self, path: str) -> dict[str, Any]:
         return await self.connection.get('/edits/target', {'ref': path, 'own': 'true', 'draft': self.name})
@@ -187,10 +224,10 @@ class Draft:
             seen = await self.connection.get('/edits/target', {'ref': path, 'owner': owner})
             if seen['exists'] and seen.get('id') != (await self._target(path)).get('id'):
                 raise PermissionError(errno.EACCES, f"the dataset '{seen['dataset']}' belongs to another owner", path)
+        self.connection.seen.require_none_vanished(path, dataset, has_version='version' in target)
         if self._if_version not in (None, newest := target.get('version', 0)):
             raise VersionConflictError(f"the newest version of '{dataset}' is {newest}, not {self._if_version}")
-        if self.dataset is None and self.is_shared:
-            self._identify(await self._stored(None))
+        self._read_journal()
         self._require_dataset(dataset)
         self._is_temporary = target.get('temporary_drafts', False)
         self._remember(path, target)
@@ -201,26 +238,39 @@ class Draft:
             message = f"a call or transaction changes one dataset, but this one has '{self.dataset}' and '{dataset}'"
             raise OSError(errno.EXDEV, message)
 
-    async def _stored(self, dataset: str | None, retry_for: float | None = None) -> list[dict[str, Any]]:
-        """The drafts with this name in one dataset, or in all."""
-        try:
-            reply = await self.connection.call(Request('GET', '/drafts', {'name': dataset}), retry_for)
-        except FileNotFoundError:
-            return []
-        return [draft for draft in reply.lines() if draft['name'] == self.name]
+    async def _stored(self) -> dict[str, Any]:
+        """The service's description of the draft, which must still be the same one."""
+        with contextlib.suppress(VersionNotFoundError):
+            for draft in (await self.connection.call(Request('GET', '/drafts', {'name': self.dataset}))).lines():
+                if draft['name'] == self.name and self.id in (None, draft.get('id', 0)):
+                    return draft
+        raise self.gone()
 
-    async def _all_stored(self, retry_for: float | None = None) -> list[dict[str, Any]]:
-        if self.dataset is None and not self.is_shared:
-            return []
-        return await self._stored(None if self.is_shared else self.dataset, retry_for)
+    def _read_journal(self) -> None:
+        """Learns whether another process has created the draft."""
+        if self.id is not None or not self.journal and not self.is_joined:
+            return
+        with contextlib.suppress(FileNotFoundError, PermissionError):
+            if self.journal:
+                return self._identify(self.journal.read())
+        raise OSError(
+            errno.ESTALE,
+            'the transaction has ended, or it had written nothing when it was passed to this machine; '
+            'call makedirs in its block before the workers get the file system',
+        )
 
-    def _identify(self, stored: list[dict[str, Any]]) -> None:
-        for draft in stored:
-            self._require_dataset(draft['dataset'])
-        current = stored[0].get('id', 0) if stored else None
-        if self.id not in (None, current):
-            raise self.gone()
-        self.id = current
+    def _close_journal(self) -> list[Record]:
+        if not self.journal or self.is_joined:
+            return []
+        journal, self.journal = self.journal, None
+        return journal.close()
+
+    def _identify(self, records: list[Record]) -> None:
+        for dataset, identifier in records:
+            self._require_dataset(dataset)
+            if self.id not in (None, identifier):
+                raise self.gone()
+            self.id = identifier
 
     def gone(self) -> OSError:
         """The error for a use of the draft after its end."""
@@ -237,7 +287,14 @@ class Draft:
         headers = {'If-Match': f'"{self.id}"'} if self.id else {}
         (edit,) = (await self.connection.call_once(Request('POST', '/drafts/commit', query, headers))).lines()
         report_warning(edit)
+        self.connection.seen.names.add(edit['dataset'])
         return edit.get('version')
+
+
+def form_request(dataset: str, files: Mapping[str, Source | None], query: Query) -> Request:
+    """The request that merges files and directories into a dataset."""
+    form = Form(files)
+    return Request('POST', f'/add/{quote(dataset, safe="")}/', query, {'Content-Type': form.content_type}, form)
 
 
 def report_warning(edit: dict[str, Any]) -> None:

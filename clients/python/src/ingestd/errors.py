@@ -13,11 +13,20 @@ class VersionConflictError(OSError):
     """The dataset's newest version is not the one that `if_version` names. Nothing was stored."""
 
 
-# Only a missing path or dataset is ENOENT. Zarr reads that as an empty chunk, so lost data must not look like it.
+class VersionNotFoundError(OSError):
+    """A version does not exist, or a dataset no longer does, or the token may not read it.
+
+    It is no `FileNotFoundError`, because libraries take that for an empty chunk or directory.
+    """
+
+
+class LinkError(OSError):
+    """A symbolic link does not lead to an entry of its dataset, or a change would have to follow one."""
+
+
+# Only a path that is absent from a readable version is ENOENT.
 _NUMBERS = {
     'not-found': errno.ENOENT,
-    'pin-not-found': errno.ENOENT,
-    'bad-cid': errno.ENOENT,
     'draft-not-found': errno.ESTALE,
     'unauthorized': errno.EACCES,
     'forbidden': errno.EACCES,
@@ -41,6 +50,10 @@ def from_response(status: int, body: bytes) -> OSError:
     error: OSError
     if code in _NUMBERS:
         error = OSError(_NUMBERS[code], message)
+    elif code in ('pin-not-found', 'bad-cid'):
+        error = VersionNotFoundError(errno.ESTALE, message)
+    elif code == 'path-unknown':
+        error = OSError(errno.EIO, f'{message}; check that api or INGEST_API has no path besides the prefix of a proxy')
     elif code == 'version-conflict':
         error = VersionConflictError(message)
     elif code == 'type-conflict':

@@ -1,33 +1,30 @@
-"""The file system: its options, and the part of the fsspec interface that writes."""
+"""The file system: its options, transactions, open files and versions."""
 
 import asyncio
-import contextlib
 import dataclasses
 import datetime
-import errno
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from glob import has_magic
 from typing import Any
-from urllib.parse import quote
 
 from fsspec.asyn import get_loop
-from fsspec.callbacks import DEFAULT_CALLBACK, Callback
 from fsspec.core import get_compression
 from fsspec.utils import stringify_path
 
+from . import settings
 from . import transaction as transactions
-from . import transfers
-from .browsing import BrowsingFileSystem, outermost
-from .changes import Change, Progress
-from .connection import Connection, Request, account_from
-from .drafts import Draft, Location
+from .changes import Change
+from .connection import Connection, Request
+from .drafts import Draft
+from .editing import EditingFileSystem
+from .entries import require_file
+from .errors import VersionNotFoundError
 from .files import CompressedFile, ReadFile, TextFile, WriteFile
-from .reading import Entry, Reader, require_file
-from .sources import Memory, Source
-from .tasks import Job, blocking, each
-from .transaction import Transaction
-from .transfers import Paths, destinations, texts
+from .names import quote
+from .reading import Reader
+from .settings import Account
+from .sources import Memory
+from .tasks import Job, blocking
+from .transaction import Ticket, Transaction
 
 
 @dataclasses.dataclass(frozen=True)
@@ -41,7 +38,7 @@ class Version:
     tags: tuple[str, ...]
 
 
-class IngestdFileSystem(BrowsingFileSystem):
+class IngestdFileSystem(EditingFileSystem):
     """The datasets of a service. A path is `NAME/path`, or for reads also `NAME@7/path` or `NAME@TAG/path`.
 
     Outside a transaction, each call that writes makes one version. As usual in fsspec, a method's coroutine has the
@@ -60,6 +57,8 @@ class IngestdFileSystem(BrowsingFileSystem):
     """
 
     transaction_type = Transaction
+    _environment = settings.Environment()
+    _extra_tokenize_attributes = ('_environment',)
 
     def __init__(
         self,
@@ -72,7 +71,7 @@ class IngestdFileSystem(BrowsingFileSystem):
         retry_for: float = 600,
         timeout: float = 3600,
         session: str | None = None,
-        ticket: Sequence[Any] | None = None,
+        ticket: Ticket | None = None,
         asynchronous: bool = False,
         loop: asyncio.AbstractEventLoop | None = None,
         batch_size: int | None = None,
@@ -81,11 +80,14 @@ class IngestdFileSystem(BrowsingFileSystem):
         # Libraries pass these options of fsspec's cache of listings to any file system. This one has no such cache.
         if unknown := ignored.keys() - {'use_listings_cache', 'listings_expiry_time', 'max_paths'}:
             raise TypeError(f'unknown options for ingestd://: {", ".join(sorted(unknown))}')
+        timeout, retry_for = settings.number('timeout', timeout), settings.number('retry_for', retry_for)
         if timeout <= 0 or retry_for < 0:
             raise ValueError('timeout must be positive, and retry_for must not be negative')
-        super().__init__(asynchronous=asynchronous, loop=loop, batch_size=batch_size)
-        self.connection = Connection(account_from(api, token, token_file, ca_file, owner), timeout, retry_for)
-        self.transaction_key = (self.connection.account, session)
+        batch_size = None if batch_size is None else int(settings.number('batch_size', batch_size))
+        super().__init__(asynchronous=settings.flag('asynchronous', asynchronous), loop=loop, batch_size=batch_size)
+        account = settings.account_from(api, token, token_file, ca_file, owner)
+        self.connection = Connection(account, timeout, retry_for)
+        self.transaction_key = transactions.key_of(account, session)
         self._joined = transactions.joined_draft(self.connection, ticket) if ticket else None
         self._retired_by: Draft | None = None
 
@@ -95,7 +97,13 @@ class IngestdFileSystem(BrowsingFileSystem):
     def __reduce__(self) -> tuple[Any, ...]:
         draft = self.current_draft()
         options = {name: value for name, value in self.storage_options.items() if name not in ('ticket', 'loop')}
-        return _restore, (type(self), self.storage_args, options, draft and transactions.ticket_of(draft))
+        ticket, seen = draft and transactions.ticket_of(draft), sorted(self.connection.seen.names.copy())
+        return _restore, (type(self), self.storage_args, options, self.connection.account, ticket, seen)
+
+    def to_dict(self, *, include_password: bool = True) -> dict[str, Any]:
+        """Zarr clones an instance from this, possibly after the environment has changed."""
+        pinned = settings.options_for(self.connection.account, self.storage_args, self.storage_options)
+        return super().to_dict(include_password=include_password) | pinned
 
     @property
     def loop(self) -> asyncio.AbstractEventLoop:
@@ -117,8 +125,7 @@ class IngestdFileSystem(BrowsingFileSystem):
 
     def current_draft(self) -> Draft | None:
         """The draft of the transaction that this instance is in."""
-        transaction = transactions.active(self.transaction_key)
-        return self._joined or transaction and transaction.draft
+        return self._joined or transactions.draft_for(self.transaction_key, self.connection)
 
     def retire(self, draft: Draft) -> None:
         """Makes a clone refuse writes after its transaction has failed. Later URLs get a new instance."""
@@ -163,184 +170,18 @@ class IngestdFileSystem(BrowsingFileSystem):
         if mode not in ('wb', 'xb'):
             raise NotImplementedError(f"a stored file cannot be changed in place with mode {mode!r}; use 'wb'")
         change = self._change()
-        (location,) = Job(self._prepare(change, {path: Memory(b'')}, mode == 'xb'), self.loop).result()
+        (location,) = Job(self._prepare(change, [(path, path, Memory(b''))], mode == 'xb'), self.loop).result()
         return WriteFile(self, change, location, mode=mode, **options)
-
-    # Uploads
-
-    async def _prepare(self, change: Change, files: Mapping[str, Source | None], is_exclusive: bool) -> list[Location]:
-        locations = await change.locate([self._require_path(path) for path in files])
-        written = [location for location, source in zip(locations, files.values()) if source]
-        for location in written:
-            if not location.path:
-                raise IsADirectoryError(errno.EISDIR, 'a file needs a path in its dataset', location.dataset)
-        if is_exclusive:
-            await change.create_exclusively(written)
-        return locations
-
-    async def _store(
-        self,
-        files: Mapping[str, Source | None],
-        mode: str = 'overwrite',
-        progress: Callable[[str], Progress] | None = None,
-    ) -> None:
-        if mode not in ('overwrite', 'create'):
-            raise ValueError(f"mode must be 'overwrite' or 'create', not {mode!r}")
-        change = self._change()
-        locations = await self._prepare(change, files, mode == 'create')
-        paths = dict(zip(locations, files))
-        located_progress = (lambda location: progress(paths[location])) if progress else None
-        change.store(dict(zip(locations, files.values())), located_progress)
-        await change.apply()
-
-    async def _pipe_file(self, path: str, value: bytes, mode: str = 'overwrite', **kwargs: Any) -> None:
-        """Stores bytes as a file. With `mode='create'`, it must not exist."""
-        await self._store({path: Memory(value)}, mode)
-
-    async def _pipe(self, path: Any, value: Any = None, mode: str = 'overwrite', **kwargs: Any) -> None:
-        """Stores one file, or a dictionary of paths and their bytes."""
-        contents = path if isinstance(path, Mapping) else {path: value}
-        await self._store({name: Memory(content) for name, content in contents.items()}, mode)
-
-    async def _put_file(
-        self, lpath: str, rpath: str, callback: Callback = DEFAULT_CALLBACK, mode: str = 'overwrite', **kwargs: Any
-    ) -> None:
-        """Uploads one local file. `callback` counts its bytes."""
-        await self._store({rpath: transfers.source_at(lpath)}, mode, lambda _: contextlib.nullcontext(callback))
-
-    async def _put(
-        self,
-        lpath: Paths,
-        rpath: Paths,
-        recursive: bool = False,
-        callback: Callback = DEFAULT_CALLBACK,
-        maxdepth: int | None = None,
-        mode: str = 'overwrite',
-        **kwargs: Any,
-    ) -> None:
-        """Uploads local files as one version. `callback` counts files, and its branches count their bytes."""
-        source, target = texts(lpath), texts(rpath)
-        if isinstance(source, list) and isinstance(target, list):
-            names = source
-        else:
-            names = await asyncio.to_thread(transfers.local_sources, source, recursive, maxdepth)
-        local = dict(zip(await self._destinations(source, names, target), names))
-        files = {path: transfers.source_at(name) for path, name in local.items()}
-
-        @contextlib.contextmanager
-        def progress(path: str) -> Iterator[Callback]:
-            with callback.branched(local[path], path) as child:
-                yield child
-            callback.relative_update(1)
-
-        callback.set_size(sum(content is not None for content in files.values()))
-        await self._store(files, mode, progress)
-
-    async def _destinations(self, source: str | list[str], names: list[str], target: str | list[str]) -> list[str]:
-        is_directory = isinstance(target, str) and (target.endswith('/') or await self._isdir(target))
-        return destinations(source, names, self._strip_protocol(target), is_directory)
-
-    # Directories
-
-    async def _mkdir(self, path: str, create_parents: bool = True, **kwargs: Any) -> None:
-        """Creates an empty directory or dataset."""
-        if await self._exists(path):
-            raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), path)
-        if not create_parents:
-            await self._info(self._parent(path))
-        await self._store({path: None})
-
-    async def _makedirs(self, path: str, exist_ok: bool = False) -> None:
-        """With `exist_ok` it does nothing: writes create their parents, and fsspec calls it before each of them."""
-        if not exist_ok:
-            await self._mkdir(path)
-
-    async def _rmdir(self, path: str) -> None:
-        """Removes an empty directory."""
-        if (await self._info(path))['type'] != 'directory':
-            raise NotADirectoryError(errno.ENOTDIR, os.strerror(errno.ENOTDIR), path)
-        if await self._ls(path):
-            raise OSError(errno.ENOTEMPTY, os.strerror(errno.ENOTEMPTY), path)
-        await self._remove([await self._reader().stat(self._require_path(path))], recursive=True)
-
-    # Edits
-
-    async def _rm(self, path: Paths, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
-        """Removes paths as one version. Removing a dataset's name empties it, and keeps its versions."""
-        entries = await self._select(texts(path), recursive and maxdepth is not None, maxdepth)
-        if recursive and maxdepth is not None:
-            entries = [entry for entry in entries if entry.type != 'directory']
-        await self._remove(outermost(entries), recursive)
-
-    async def _rm_file(self, path: str, **kwargs: Any) -> None:
-        await self._remove([await self._reader().stat(self._require_path(path))], recursive=False)
-
-    async def _remove(self, entries: list[Entry], recursive: bool) -> None:
-        change, removed = self._change(), []
-        for entry, location in zip(entries, await change.locate([entry.name for entry in entries])):
-            if entry.type == 'directory' and not recursive:
-                raise IsADirectoryError(errno.EISDIR, 'removing a directory needs recursive=True', entry.name)
-            if location.path or entry.type != 'directory':
-                removed.append(location)
-            else:
-                removed += [location / child.name.rpartition('/')[2] for child in await self._reader().walk(entry, 1)]
-        change.remove(removed)
-        await change.apply()
-
-    async def _pairs(
-        self, source: str | list[str], target: str | list[str], recursive: bool, maxdepth: int | None
-    ) -> list[tuple[Entry, str]]:
-        """The files and whole directories that a copy or a move takes, and their destinations."""
-        if isinstance(source, list) and isinstance(target, list):
-            entries = await each(self._reader().stat, map(self._require_path, source))
-        else:
-            # fsspec derives the destinations of a pattern from everything below its matches.
-            is_pattern = isinstance(source, str) and has_magic(source)
-            entries = await self._select(source, recursive and (is_pattern or maxdepth is not None), maxdepth)
-            if not recursive or maxdepth is not None:
-                entries = [entry for entry in entries if entry.type != 'directory']
-        paths = await self._destinations(source, [entry.name for entry in entries], target)
-        taken = set(outermost(entries) if isinstance(source, str) else entries)
-        return [(entry, self._require_path(path)) for entry, path in zip(entries, paths) if entry in taken]
-
-    async def _copy(
-        self, path1: Paths, path2: Paths, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any
-    ) -> None:
-        """Copies on the server as one version, from any dataset and version."""
-        change, reader = self._change(), self._reader()
-        pairs = await self._pairs(texts(path1), texts(path2), recursive, maxdepth)
-        for (entry, _), location in zip(pairs, await change.locate([path for _, path in pairs])):
-            if entry.type == 'directory' and not recursive:
-                raise IsADirectoryError(errno.EISDIR, 'copying a directory needs recursive=True', entry.name)
-            await change.copy(reader, entry, location)
-        await change.apply()
-
-    async def _cp_file(self, path1: str, path2: str, **kwargs: Any) -> None:
-        await self._copy([path1], [path2])
-
-    async def _mv(
-        self, path1: Paths, path2: Paths, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any
-    ) -> None:
-        """Moves on the server as one version, within one dataset."""
-        change, source = self._change(), texts(path1)
-        is_literal = isinstance(source, str) and not has_magic(source)
-        if is_literal and self._strip_protocol(source) == self._strip_protocol(texts(path2)):
-            return
-        pairs = await self._pairs(source, texts(path2), recursive or is_literal, maxdepth)
-        locations = await change.locate([name for entry, path in pairs for name in (entry.name, path)])
-        for old, new in zip(locations[::2], locations[1::2]):
-            change.move(old, new)
-        await change.apply(concurrency=1)
-
-    async def _mv_file(self, path1: str, path2: str) -> None:
-        await self._mv([path1], [path2])
 
     # Versions
 
     async def _versions(self, dataset: str) -> list[Version]:
         """Lists the versions of a dataset, newest first."""
         query = {'owner': self.connection.account.owner}
-        return [_version(line) for line in await self.connection.pages(f'{self._catalog(dataset)}/versions', query)]
+        try:
+            return [_version(line) for line in await self.connection.pages(f'{self._catalog(dataset)}/versions', query)]
+        except VersionNotFoundError as error:
+            raise self.connection.seen.explain(self._require_path(dataset), error) from None
 
     async def _tag(self, dataset: str, tag: str, version: int | str = 'latest') -> Version:
         """Tags a version, given by its number or another tag. This is not part of a transaction."""
@@ -353,14 +194,6 @@ class IngestdFileSystem(BrowsingFileSystem):
     def _catalog(self, dataset: str) -> str:
         return f'/catalog/{quote(self._require_path(dataset), safe="")}'
 
-    pipe = blocking(_pipe)
-    pipe_file = blocking(_pipe_file)
-    put = blocking(_put)
-    put_file = blocking(_put_file)
-    rmdir = blocking(_rmdir)
-    rm = blocking(_rm)
-    copy = blocking(_copy)
-    mv = blocking(_mv)
     versions = blocking(_versions)
     tag = blocking(_tag)
 
@@ -371,11 +204,19 @@ def _version(line: dict[str, Any]) -> Version:
 
 
 def _restore(
-    cls: type[IngestdFileSystem], args: tuple[Any, ...], options: dict[str, Any], ticket: Sequence[Any] | None
+    cls: type[IngestdFileSystem],
+    args: tuple[Any, ...],
+    options: dict[str, Any],
+    account: Account,
+    ticket: Ticket | None,
+    seen: list[str],
 ) -> IngestdFileSystem:
     """Unpickles an instance. In the process of its transaction, it joins like any other."""
+    options = options | settings.options_for(account, args, options)
     if ticket and not transactions.is_own(ticket):
-        return cls(*args, **options, ticket=ticket)
-    fs = cls(*args, **options)
-    transactions.forget_inherited(fs.transaction_key)
+        fs = cls(*args, **options, ticket=ticket)
+    else:
+        fs = cls(*args, **options)
+        transactions.forget_inherited(fs.transaction_key)
+    fs.connection.seen.names.update(seen)
     return fs

@@ -6,7 +6,8 @@ import stat
 import uuid
 from collections.abc import AsyncIterator, Mapping
 from typing import Protocol
-from urllib.parse import quote
+
+from .names import quote
 
 _CHUNK_BYTES = 1 << 20
 
@@ -34,6 +35,10 @@ class Memory:
             yield self._data[offset : offset + _CHUNK_BYTES]
 
 
+class Symlink(Memory):
+    """The target of a symbolic link. Only a form can store it."""
+
+
 class LocalFile:
     """A regular file. Reading fails if it has changed, because the upload would mix two contents."""
 
@@ -57,17 +62,18 @@ class LocalFile:
 
 
 class Form:
-    """A multipart form of files by their paths, in which `None` is a directory."""
+    """A multipart form of files by their paths, in which `None` is a directory. The top one has no path."""
 
     def __init__(self, files: Mapping[str, Source | None]) -> None:
         boundary = uuid.uuid4().hex
         self.content_type = f'multipart/form-data; boundary={boundary}'
         self._parts: list[Source] = []
         for path, source in files.items():
+            kind = 'x-directory' if source is None else 'symlink' if isinstance(source, Symlink) else 'octet-stream'
             head = (
                 f'--{boundary}\r\n'
-                f'Content-Disposition: form-data; name="file"; filename="{quote(path)}"\r\n'
-                f'Content-Type: application/{"octet-stream" if source else "x-directory"}\r\n\r\n'
+                f'Content-Disposition: form-data; name="file"; filename="{quote(path or ".")}"\r\n'
+                f'Content-Type: application/{kind}\r\n\r\n'
             )
             self._parts += [Memory(head.encode()), source or Memory(b''), Memory(b'\r\n')]
         self._parts.append(Memory(f'--{boundary}--\r\n'.encode()))

@@ -1,9 +1,11 @@
 """Runs coroutines concurrently, and from synchronous code."""
 
 import asyncio
+import concurrent.futures
 import contextlib
 import functools
 import os
+import sys
 import threading
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from typing import Any, Concatenate, ParamSpec, TypeVar
@@ -53,13 +55,36 @@ async def each(function: Callable[[Item], Awaitable[Result]], items: Iterable[It
     return [results[number] for number, _ in numbered]
 
 
+async def in_thread(function: Callable[[], Result]) -> Result:
+    """Runs blocking code. Once Python exits, its executors take no more work, and this blocks the loop instead."""
+    future = None
+    if not sys.is_finalizing():
+        with contextlib.suppress(RuntimeError):
+            future = asyncio.get_running_loop().run_in_executor(None, function)
+    return await future if future else function()
+
+
+@functools.cache
+def _final_loop() -> asyncio.AbstractEventLoop:
+    """`new_event_loop` may need an import, which is no longer possible."""
+    return asyncio.SelectorEventLoop()
+
+
 class Job:
-    """A coroutine that runs in fsspec's event loop, for a caller in another thread."""
+    """A coroutine that runs in fsspec's event loop, for a caller in another thread.
+
+    Python stops that loop's thread before it runs the last finalizers. Their jobs run in the caller's thread.
+    """
 
     def __init__(self, coroutine: Coroutine[Any, Any, Any], loop: asyncio.AbstractEventLoop | None = None) -> None:
         self._loop = loop or get_loop()
         self._has_ended = threading.Event()
-        self._future = asyncio.run_coroutine_threadsafe(self._run(coroutine), self._loop)
+        self._future: asyncio.Future[Any] | concurrent.futures.Future[Any]
+        if sys.is_finalizing():
+            self._future = _final_loop().create_task(self._run(coroutine))
+            _final_loop().run_until_complete(asyncio.wait([self._future]))
+        else:
+            self._future = asyncio.run_coroutine_threadsafe(self._run(coroutine), self._loop)
 
     async def _run(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
         try:
@@ -69,6 +94,8 @@ class Job:
 
     def result(self) -> Any:
         """Waits for the coroutine. Unlike fsspec's `sync`, Ctrl-C cancels it, so that a write cannot commit later."""
+        if sys.is_finalizing() and not self._future.done():
+            raise OSError('Python has exited during a request')
         try:
             self._check_may_wait()
             # On Windows, a wait without a timeout cannot be interrupted.
@@ -79,6 +106,11 @@ class Job:
             self._has_ended.wait(_GRACE_SECONDS)
             raise
         return self._future.result()
+
+    def wait(self, seconds: float) -> None:
+        """Leaves the outcome to `result`."""
+        if isinstance(self._future, concurrent.futures.Future):
+            concurrent.futures.wait([self._future], seconds)
 
     def cancel(self) -> None:
         """Does not wait."""

@@ -1,12 +1,13 @@
 """Stores content: small files in single requests, and large ones as resumable uploads."""
 
 from collections.abc import Callable, Iterator, Mapping
-from urllib.parse import quote
 
 from .connection import CLEANUP_SECONDS, Connection, Query, Request, Retries, log
-from .drafts import Draft, Location, report_warning
+from .drafts import Draft, form_request, report_warning
+from .entries import Location
 from .errors import UnavailableError, problem_of
-from .sources import Form, Source
+from .names import is_utf8, quote
+from .sources import Source, Symlink
 
 # `None` is a directory.
 Files = Mapping[Location, Source | None]
@@ -37,16 +38,11 @@ def bundles(files: Files) -> Iterator[Files]:
 async def store(draft: Draft, files: Files, query: Query, on_sent: Callable[[int], object] | None = None) -> None:
     """Stores one group of `bundles`. `on_sent` receives the offsets of a large file."""
     location, source = next(iter(files.items()))
-    dataset = quote(location.dataset, safe='')
-    if len(files) > 1 or source is None and location.path:
-        form = Form({place.path: content for place, content in files.items() if place.path})
-        request = Request('POST', f'/add/{dataset}/', query, {'Content-Type': form.content_type}, form)
-    elif source is None:
-        form = Form({'empty': None})
-        query = {**query, 'name': location.dataset, 'target': '.', 'profile': _PROFILE}
-        request = Request('POST', '/add', query, {'Content-Type': form.content_type}, form)
-    elif source.size <= REQUEST_BYTES:
-        request = Request('PUT', f'/add/{dataset}/{quote(location.path)}', query, body=source)
+    if len(files) > 1 or source is None or isinstance(source, Symlink):
+        request = form_request(location.dataset, {place.path: content for place, content in files.items()}, query)
+    # A resumable upload takes its path as a parameter.
+    elif source.size <= REQUEST_BYTES or not is_utf8(location.path):
+        request = Request('PUT', f'/add/{quote(location.dataset, safe="")}/{quote(location.path)}', query, body=source)
     else:
         return await _store_large(draft, location, source, query, on_sent)
     summary = (await draft.connection.call_once(request)).lines()[-1]
