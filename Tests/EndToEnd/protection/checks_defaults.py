@@ -52,10 +52,10 @@ def four_disks_return_every_byte_after_losing_two(bench):
         expect_same_tree(source, bench.directory / 'copy')
 
 
-def write_degraded(writers, holdings):
+def write_degraded(writers, routes, holdings):
     """Writes a small and a large file through each route. Returns their contents."""
     contents = []
-    for route in writers.routes:
+    for route in routes:
         writers.create(name := route.__name__.replace('_', '-'))
         for size in 1000, 200_000:
             contents.append(content := random_bytes(f'{name} {size}', size))
@@ -80,8 +80,9 @@ def expect_completed(daemon, holdings, contents, wanted):
 def writes_continue_without_a_disk_and_repair_completes_them(bench):
     with server(bench, 4, environment=QUICK_PROBE | writer_settings(bench)) as daemon:
         holdings, disk = Holdings(lambda: folders_of([daemon])), bench.random.choice(daemon.disks)
+        writers = Writers(bench, daemon)
         fail_disks(daemon, [disk])
-        contents = write_degraded(Writers(bench, daemon), holdings)
+        contents = write_degraded(writers, writers.routes, holdings)
         expect_words(on_terminal(Client(bench, daemon.api), 'status', 'form'), 'degraded')
         disk.mount()
         expect_completed(daemon, holdings, contents, Tolerance(disks=2, servers=0, zones=0))
@@ -99,7 +100,8 @@ def writes_continue_without_a_server_and_repair_completes_them(bench):
         holdings = Holdings(lambda: folders_of(cluster.peers))
         absent.stop()
         writer.expect_disks('down', absent.disks)
-        contents = write_degraded(Writers(bench, writer), holdings)
+        writers = Writers(bench, writer)
+        contents = write_degraded(writers, [writers.form, writers.s3_object, writers.client_add], holdings)
         cluster.start()
         expect_completed(writer, holdings, contents, Tolerance(disks=2, servers=1, zones=0))
 

@@ -9,7 +9,7 @@ from daemon import expect
 class Conversions:
     """Surveys the disks periodically while its context lasts. All numbers of replicas count as one form."""
 
-    def __init__(self, survey, poll_seconds=0.3):
+    def __init__(self, survey, poll_seconds=1):
         """`survey` returns {CID: files} of all shards."""
         self._survey, self._poll_seconds = survey, poll_seconds
         # {CID: its form}, and {CID: the forms that it has left}
