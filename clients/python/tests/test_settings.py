@@ -73,7 +73,8 @@ def values(tmp_path_factory):
 
 
 @pytest.fixture
-def tunnel(monkeypatch, tmp_path):
+def tunnel(monkeypatch, tmp_path, values):
+    monkeypatch.setenv('INGEST_API', f'https://localhost:{values["port"]}')
     for name in [name for name in os.environ if name.lower().endswith('_proxy')]:
         monkeypatch.delenv(name)
     monkeypatch.setenv('XDG_STATE_HOME', str(tmp_path))

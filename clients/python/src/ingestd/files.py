@@ -288,10 +288,15 @@ class CompressedFile(_Wrapper, io.BufferedIOBase):
         self._file.close()
 
     def discard(self) -> None:
-        super().discard()
-        # Otherwise the compressor's finalizer would fail to write its trailer.
-        with contextlib.suppress(ValueError):
-            self._stream.close()
+        try:
+            if not self.closed:
+                # Otherwise the compressor's finalizer would fail to write its trailer. Some also close the file.
+                self._file.autocommit = False
+                self._file.ignore_current_exception()
+                with contextlib.suppress(OSError):
+                    self._stream.close()
+        finally:
+            self._file.discard()
 
 
 class TextFile(_Wrapper, io.TextIOWrapper):

@@ -7,6 +7,7 @@ import functools
 import os
 import sys
 import threading
+import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
@@ -84,7 +85,10 @@ class Job:
             self._future = _final_loop().create_task(self._run(coroutine))
             _final_loop().run_until_complete(asyncio.wait([self._future]))
         else:
-            self._future = asyncio.run_coroutine_threadsafe(self._run(coroutine), self._loop)
+            running = self._run(coroutine)
+            # If the job is cancelled before it starts, Python would warn that the coroutine was never awaited.
+            weakref.finalize(running, coroutine.close).atexit = False
+            self._future = asyncio.run_coroutine_threadsafe(running, self._loop)
 
     async def _run(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
         try:
