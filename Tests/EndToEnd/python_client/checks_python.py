@@ -212,7 +212,8 @@ def a_large_python_write_has_bounded_memory_and_survives_a_restart(bench):
 
 @mark('ci')
 def the_draft_of_a_killed_python_transaction_expires(bench):
-    notebook = Notebook(bench, BASIC, settings={'INGESTD_API_UPLOAD_LEASE': '1s'})
+    """The write fails if the draft expires before the package has read its ID."""
+    notebook = Notebook(bench, BASIC, settings={'INGESTD_API_UPLOAD_LEASE': '5s'})
     api = notebook.daemon.api
     expect(api.request('PUT', '/add/kept/a?draft=permanent', body=b'1').status == 200, 'cannot write a draft')
     notebook.run('import fsspec, os; fs = fsspec.filesystem("ingestd"); fs.start_transaction()\n'

@@ -2,6 +2,7 @@
 import subprocess
 import sys
 
+import fsspec
 import pytest
 
 PREAMBLE = '''
@@ -79,6 +80,7 @@ with contextlib.suppress(SystemExit), system().open(PATH, 'wb'): sys.exit(3)''',
     assert (done.returncode, done.stderr) == (0, '') and not fs.exists(name)
 
 
+@pytest.mark.skipif(fsspec.__version__ == '2025.3.0', reason='it never closes the file, so the program exits with 1')
 def test_a_zip_file_system_stores_its_archive(name, tmp_path):
     done = run("archive = fsspec.filesystem('zip', fo=URL, mode='w'); archive.pipe_file('b', b'1'); archive.close()",
                name, tmp_path)
