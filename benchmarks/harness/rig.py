@@ -4,6 +4,7 @@ from __future__ import annotations
 import asyncio
 import os
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -34,6 +35,12 @@ def http(url: str, method: str = "GET", data: bytes | None = None,
         return error.code, error.read()
     except OSError as error:
         return 0, str(error).encode()
+
+
+def cluster_version(url: str, headers: dict[str, str] | None = None) -> int:
+    """The active cluster version; 0 while the daemon does not report one."""
+    match = re.search(rb'"cluster_version": ?(\d+)', http(url + "/health/report", headers=headers)[1])
+    return int(match[1]) if match else 0
 
 
 def wait_for(condition: Callable[[], object], what: str, seconds: float = 90) -> None:

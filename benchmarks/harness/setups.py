@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from harness import subjects
-from harness.rig import MIB, Rig, Server, http, wait_for
+from harness.rig import MIB, Rig, Server, cluster_version, http, wait_for
 
 MODES = ("single", "erasure")
 # Smaller than a chunk or an erasure cell of any compared system.
@@ -21,8 +21,7 @@ class Setup(NamedTuple):
 
     def start(self, rig: Rig) -> subjects.Subject:
         servers = rig.cluster(self.node_count) if self.node_count > 1 else [rig.solo()]
-        wait_for(lambda: re.search(rb'"cluster_version": ?[2-9]', http(servers[0].url + "/health/report")[1]),
-                 "cluster version 2")
+        wait_for(lambda: cluster_version(servers[0].url) >= 2, "cluster version 2")
         if self.node_count > 1:
             wait_for_voters(servers)
         return subjects.ingestd(servers, self.query)
