@@ -15,7 +15,8 @@ COPY --from=package /ingestd_*.deb /tmp/packages/
 RUN groupadd --gid 10001 ingestd \
     && useradd --uid 10001 --gid ingestd --home-dir /var/lib/ingestd ingestd \
     && apt-get update \
-    && apt-get install -y --no-install-recommends /tmp/packages/*.deb ca-certificates etcd-client etcd-server tini \
+    && apt-get install -y --no-install-recommends /tmp/packages/*.deb \
+        ca-certificates etcd-client etcd-server libisal2 tini \
     && rm -rf /tmp/packages /var/lib/apt/lists
 USER 10001:10001
 # INGESTD_INIT_TLS creates the CA file and the token that ingest-cli uses. With localhost, the API is not reachable
