@@ -164,12 +164,13 @@ def without_single_placements(value):
 
 
 def await_protection(daemon):
-    """Waits until every version and draft is healthy, and no version or policy has one replica."""
+    """Waits until every version and draft is healthy, no version or policy has one replica, and no file is surplus."""
     def find():
         versions, catalog, drafts = map(daemon.api.get_lines, ('/datasets', '/catalog', '/drafts'))
         policies = [entry['policy'] for entry in catalog]
         pending = [item for item in versions + policies if item.get('redundancy') == ONE_REPLICA]
         pending += [item for item in versions + drafts if item['health'] != 'healthy' or item.get('converting_shards')]
+        pending += [version for version in versions if version['shards']['over_replicated']]
         return f'this is not protected: {pending[0]}' if pending else None
     expect_in_time(find)
 
