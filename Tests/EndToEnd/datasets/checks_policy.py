@@ -40,7 +40,8 @@ def a_joined_peer_inherits_the_code_and_an_edit_keeps_it(bench):
 def an_edit_that_raises_the_redundancy_waits_for_it(bench):
     with Cluster(bench, peers=3, environment=SLOW_REPAIR) as cluster:
         peer = cluster.peers[0]
-        put(peer.api, LAYERED | dataset('raised', *[MIB] * 4), name='d', target='/', shard_size=2 * MIB)
+        put(peer.api, LAYERED | dataset('raised', *[MIB] * 4), name='d', target='/', shard_size=2 * MIB,
+            **copies(1))
         put(peer.api, {'drafted': b'drafted'}, name='d', target='/', draft='w', **copies(2))
         policy = peer.api.get_json('/catalog/d')['policy']
         root = edit(peer.api, '/drafts/commit', name='d')['root']

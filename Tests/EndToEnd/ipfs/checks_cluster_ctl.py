@@ -65,7 +65,7 @@ def ipfs_cluster_ctl_adds_lists_and_monitors(bench):
         expect(ctl.call('GET', '/version').json['version'], 'version')
         expect({peer['id'] for peer in ctl.call('GET', '/peers').lines} == set(cluster.ids), 'peers ls')
 
-        added = ctl.add(files, {'name': 'large', 'shard-size': MIB})
+        added = ctl.add(files, {'name': 'large', 'shard-size': MIB, 'replication-min': 1, 'replication-max': 1})
         root = added.root
         expect(root, 'data larger than one peer was not sharded: %s', added)
         ctl.wait(root, 'pinned')

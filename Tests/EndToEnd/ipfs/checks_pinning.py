@@ -78,7 +78,8 @@ def pinned(daemon):
 def kubo_pins_more_than_one_peer_holds_and_another_kubo_gets_it_back(bench):
     kubo, files = SourceKubo(bench), dataset('remote', 90 * MIB, 90 * MIB, 60 * MIB, 1000, 0)
     root = kubo.add(bench.directory / 'data', files)
-    with Cluster(bench, capacities=[220 * MIB] * 3, environment=kubo.settings) as cluster:
+    settings = kubo.settings | {'INGESTD_CLUSTER_COPIES': '1'}
+    with Cluster(bench, capacities=[220 * MIB] * 3, environment=settings) as cluster:
         kubo.run('pin', 'remote', 'service', 'add', 'cluster', cluster.peers[0].api.url + '/pinning', 'unused')
         with kubo.serving():
             kubo.run('pin', 'remote', 'add', '--service=cluster', '--name=large', root)

@@ -10,7 +10,7 @@ import time
 from catalog import mark
 from peers.checks_cluster import make_certificate
 from ipfs.checks_kubo import KUBO
-from cluster import MIB, Cluster, dataset, entries
+from cluster import MIB, Cluster, copies, dataset, entries
 from daemon import eventually, expect
 from forms import add
 from packages import conda_program
@@ -132,7 +132,7 @@ def kubo_retrieves_a_sharded_dataset(bench):
     cluster = Cluster(bench, peers=2)
     cluster.peers[1].environment |= gateway_settings(port, certificate, key)
     with cluster:
-        root = cluster.add(files)
+        root = cluster.add(files, **copies(1))
         wait_for_port(port)
         for name, router in ('tls', f'https://127.0.0.1:{port}'), ('plain', cluster.peers[0].api.url):
             with retrieving_kubo(bench.directory / f'kubo-{name}', router, certificate) as ipfs:

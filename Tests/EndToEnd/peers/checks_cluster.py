@@ -146,7 +146,8 @@ def copies_avoid_one_zone_while_another_has_room(bench):
 @mark('full')
 def copies_in_one_zone_avoid_one_host_while_another_has_room(bench):
     zones, hosts = ['a', 'a', 'a', 'b'], ['x', 'x', 'y', 'z']
-    cluster = Cluster(bench, peers=4, zones=zones, capacities=['1GiB', '1GiB', 48 * MIB, '1GiB'])
+    settings = {'INGESTD_CLUSTER_REFUSE_WEAKER_PLACEMENT': 'false'}
+    cluster = Cluster(bench, peers=4, zones=zones, capacities=['1GiB', '1GiB', 48 * MIB, '1GiB'], environment=settings)
     for peer, host in zip(cluster.peers, hosts):
         peer.arguments += ['--host-tag', host]
     with cluster:
@@ -158,7 +159,7 @@ def copies_in_one_zone_avoid_one_host_while_another_has_room(bench):
         early = expect_copies(cluster, 3)
         for shard, peers in early.items():
             expect({apart.id, other_zone.id} < set(peers), 'shard %s is on %s, two of them one host', shard, peers)
-        # A host that is full is no reason to refuse.
+        # With that setting, a full host is no reason to refuse.
         files = dataset('more than the host holds', 21 * MIB, 21 * MIB)
         root = cluster.add(files, **copies(3))
         cluster.expect_agreement()
@@ -891,7 +892,7 @@ def shards_of_a_lost_peer_get_new_copies_after_the_grace_period(bench):
 def verify_tells_what_nobody_can_send_now_from_what_is_damaged(bench):
     with Cluster(bench) as cluster:
         client = Client(bench, cluster.peers[0].api)
-        root = cluster.add(dataset('away', *[3_000_000] * 6))
+        root = cluster.add(dataset('away', *[3_000_000] * 6), **copies(1))
         cluster.expect_agreement()
         expect(cluster.peers[2].shard_files(), 'peer 2 holds nothing')
         cluster.peers[2].kill()

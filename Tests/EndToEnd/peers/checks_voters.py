@@ -248,7 +248,7 @@ def a_voter_removed_while_another_is_dead_votes_on_while_it_is_needed(bench):
         expect_in_time(lambda: None if 'remains a voter' in leaving.log_text else 'it does not say that it votes on')
         answer = leaving.api.request('GET', '/readyz')
         expect(answer.status == 503 and b'removed' in answer.body, 'the one that leaves answers %s', answer)
-        cluster.add({'small': b'one is dead, one is leaving'})
+        cluster.add({'small': b'one is dead, one is leaving'}, **copies(1))
         dead.spawn()
         dead.wait_until_listening()
         expect_gone(leaving)

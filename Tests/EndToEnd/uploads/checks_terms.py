@@ -186,7 +186,7 @@ def a_rerun_after_a_removal_reuses_the_stored_shards(bench):
 @mark('ci')
 def unused_shards_do_not_block_a_rerun(bench):
     for name, limit in ('quota', 56 * MIB), ('capacity', 60 * MIB):
-        site, tree = Site(bench, name, **{name: limit}), bench.directory / f'tree-{name}'
+        site, tree = Site(bench, name, ['--copies', 1], **{name: limit}), bench.directory / f'tree-{name}'
         write_tree(tree / 'a', files('large', 52))
         write_tree(tree / 'b', files('small', 20))
         site.start_add('--name', 'data', tree).end((REFUSED, NO_SPACE))
