@@ -97,6 +97,11 @@ extension PinsetState {
         let own = claims(on: root, updatedBy: caller)
         guard own.isEmpty else { return try update(own, change, mayRemove: caller.isAdmin) }
         var options = try change.applied(to: pin.options, in: self)
+        if options.policy.redundancy == .singleReplica, pin.options.policy.replicationMax == 1 {
+            // It asks for nothing that the root lacks, and cannot opt out for the root's owners.
+            options.policy = options.policy.with(
+                pin.options.policy.redundancy, on: options.policy.userAllocations)
+        }
         try checkOnlyStrengthens(pin, to: options)
         if options == pin.options { return }
         (options.name, options.origins, options.metadata) = ("", [], PinMetadata())
