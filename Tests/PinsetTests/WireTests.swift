@@ -72,11 +72,11 @@ struct WireTests {
 
     @Test func newerFormatsAreRefusedByName() throws {
         var bytes = Command.unpin(Names.cid("r")).encoded
-        bytes[1] = 10
+        bytes[1] = 11
         let error = #expect(throws: WireError.self) { try Command(decoding: bytes) }
         #expect(
             error?.description
-                == "command has format version 10, this program reads up to 9; upgrade this peer")
+                == "command has format version 11, this program reads up to 10; upgrade this peer")
 
         let lines = snapshot(WireSamples.state)
         let head = Array(#"{"format":"ingestd-state","version":2}"#.utf8)
@@ -92,12 +92,12 @@ struct WireTests {
                 }
                 let changed = entries.map { entry in
                     entry.key == Array(field.utf8)
-                        ? CBOR.Entry(entry.key, .unsigned(10)) : entry
+                        ? CBOR.Entry(entry.key, .unsigned(11)) : entry
                 }
                 return StateRow(table: .header, key: row.key, value: CBOR.map(changed).encoded)
             }
-            let newest: UInt64 = field == "format" ? 9 : 6
-            #expect(throws: WireError.newerVersion(what: what, found: 10, newest: newest)) {
+            let newest: UInt64 = field == "format" ? 10 : 6
+            #expect(throws: WireError.newerVersion(what: what, found: 11, newest: newest)) {
                 try PinsetState(rows: newer)
             }
         }

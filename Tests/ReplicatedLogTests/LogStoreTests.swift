@@ -57,8 +57,8 @@ import Testing
 
     @Test func aNewerFormatIsRefusedByName() throws {
         let harness = try LogHarness()
-        try harness.alter("UPDATE meta SET value = 10 WHERE name = 'format'")
-        let refusal = StateStoreError.newerFormat(path: harness.statePath, found: 10, known: 9)
+        try harness.alter("UPDATE meta SET value = 11 WHERE name = 'format'")
+        let refusal = StateStoreError.newerFormat(path: harness.statePath, found: 11, known: 10)
         #expect(throws: refusal) { try StateStore(path: harness.statePath) }
         #expect(refusal.description.contains(harness.statePath))
     }
