@@ -217,7 +217,7 @@ def server_fixture(bench, release):
     return daemon, manifest
 
 
-@mark('ci')
+@mark('ci', timeout=200 * len(RELEASES_WITH_DISKS))
 def a_released_server_opens_and_loads_its_backup_and_export(bench):
     for release in RELEASES_WITH_DISKS:
         daemon, manifest = server_fixture(bench, release)
