@@ -23,6 +23,10 @@ final class GrowthOracle {
 
     func check(after command: Command, changing files: Set<CID>) {
         if case .beginRepair(let id, let request) = command { checkLimit(of: request, as: id) }
+        // A client that stores the same content again brings its own form, which is no conversion.
+        if let seal = command.seal, truth.upload(seal.place.upload)?.options.purpose == .content {
+            histories[seal.shard]?.forms = []
+        }
         for cid in files.sorted() {
             guard let shard = truth.shard(cid), shard.fragmentOf == nil else {
                 histories[cid] = nil
