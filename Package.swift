@@ -94,7 +94,8 @@ let package = Package(
         .target(
             name: "ErasureCoding",
             dependencies: [
-                "CGaloisField", "Hashing", "Multiformats", "PosixIO", "ShardPlanner", "ShardStorage",
+                "CGaloisField", "Hashing", "Multiformats", "PosixIO", "ShardPlanner",
+                "ShardStorage",
                 "SharedBuffers",
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
