@@ -54,6 +54,8 @@ package final class WorkerMonitor: Sendable {
         } catch {
             try Task.checkCancellation()
             recordFailure(error)
+            // The cluster log reports why it closed. At a stop, that can precede the cancellation.
+            if case LogError.closed = error { return false }
             log.warning(failure, metadata: ["error": "\(error)"])
             return false
         }
