@@ -115,7 +115,8 @@ extension World {
             pause
             ?? (isShort || random(0...2) == 0
                 ? random(50...400) : random(50...random(50...25_000)))
-        after(pause, "restart") {
+        after(pause, "restart") { [unowned self] in
+            guard trials?.failedServer !== peer else { return }
             if peer.presence == .here, !peer.isRunning { peer.start() }
         }
     }

@@ -9,6 +9,8 @@ final class Trials {
     let tasks: TaskScope
     /// Until then, the operator leaves the capacities as the faults have left them.
     private(set) var providesSpace = false
+    /// It stays down, even if the restart after an earlier crash falls due.
+    private(set) var failedServer: SimulatedPeer?
     private unowned let world: World
 
     init(in world: World) {
@@ -69,9 +71,11 @@ final class Trials {
         let spare = world.presentPeers.filter { $0.member == nil || world.canLose($0) }
         guard !spare.isEmpty else { return }
         let server = world.pick(spare)
+        failedServer = server
         server.crash()
         let others = world.presentPeers.filter { $0 !== server }
         try await add(dataset, without: server.id, through: world.pick(others))
+        failedServer = nil
         server.start()
     }
 
