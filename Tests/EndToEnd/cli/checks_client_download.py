@@ -117,7 +117,7 @@ def with_a_dead_peer_get_and_verify_name_the_same_files(bench):
     tree, copy = write_tree(bench.directory / 'tree', files), bench.directory / 'copy'
     with Cluster(bench) as cluster:
         client = Client(bench, cluster.peers[0].api)
-        root = client.add('--shard-size', '1MiB', '--chunker', 'size-65536', tree)
+        root = client.add('--copies', '1', '--shard-size', '1MiB', '--chunker', 'size-65536', tree)
         eventually(lambda: all(peer.index_paths for peer in cluster.peers), 'the index is not stored')
         held = b''.join(path.read_bytes() for path in cluster.peers[2].shard_paths)
         lost = {name for name, content in files.items() if content[:32] in held or content[-32:] in held}

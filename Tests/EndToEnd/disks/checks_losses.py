@@ -140,7 +140,7 @@ def a_write_that_has_ended_does_not_return_without_its_shards(bench):
 @mark('ci')
 def a_removed_disk_is_replaced_as_the_keeper_of_root_records(bench):
     """With one replica, only one disk has each record immediately."""
-    with server(bench, 3, environment=SETTINGS) as daemon:
+    with server(bench, 3, '--copies', '1', environment=SETTINGS) as daemon:
         daemon.add({'first': b'first'})
         await_records(daemon)
         daemon.add(dataset('kept', *[100_000] * 6), name='kept', shard_size=110_000)
@@ -177,13 +177,14 @@ def a_recovery_without_any_disk_lowers_no_redundancy(bench):
 @mark('ci')
 def a_restore_keeps_the_default_redundancy_that_the_disks_have(bench):
     variables, listener = listening()
-    with server(bench, 4, environment=SETTINGS | variables) as daemon:
+    with server(bench, 4, '--copies', '1', environment=SETTINGS | variables) as daemon:
         daemon.ingestd('backup', backup := bench.directory / 'backup')
         S3Client(listener).request('PUT', 'weak')
         S3Client(listener).request('PUT', 'weak/key', body=b'one replica')
         daemon.stop()
         settings = daemon.directory / 'ingestd.yaml'
-        settings.write_text(re.sub(r'(?m)^  #?erasure: .*', "  erasure: '2+2'", settings.read_text()))
+        text = settings.read_text().replace('  copies: 1', '  #copies: auto')
+        settings.write_text(re.sub(r'(?m)^  #?erasure: .*', "  erasure: '2+2'", text))
         daemon.start().expect_disks()
         # A change to a dataset waits for the facts.
         call(daemon.api, 'POST', '/catalog/weak', keep_last=5)
@@ -264,7 +265,7 @@ def a_copy_of_a_disk_never_replaces_its_original(bench):
 def a_disk_with_two_corrupt_labels_is_added_again_with_its_files(bench):
     with server(bench, 2, environment=SETTINGS) as daemon:
         files = dataset('labels', *[100_000] * 4)
-        root = daemon.add(files, name='set', shard_size=110_000)
+        root = daemon.add(files, name='set', shard_size=110_000, **copies(1))
         disk = max(daemon.disks, key=lambda disk: len(disk.shard_paths))
 
         def corrupt_labels():

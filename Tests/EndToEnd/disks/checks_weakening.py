@@ -155,7 +155,7 @@ def files_on(*servers):
 @mark('full', exclusive=True)
 def repair_starts_on_time_beside_hundreds_of_misplaced_shards(bench):
     """The first shards fill p2, and all later ones are misplaced. The timers are those of production."""
-    settings = {'INGESTD_CLUSTER_GRACE_PERIOD': f'{GRACE_SECONDS}s'}
+    settings = {'INGESTD_CLUSTER_GRACE_PERIOD': f'{GRACE_SECONDS}s', 'INGESTD_CLUSTER_REFUSE_WEAKER_PLACEMENT': 'false'}
     sizes = [64 * MIB, 64 * MIB, 64 * KIB]
     with Servers(bench, peers=3, disks=12, erasure='8+4', capacities=sizes, environment=settings) as cluster:
         first, second, full = cluster.peers
