@@ -214,4 +214,21 @@ struct RootMirrorsTests {
         #expect(try FileSystem.loadStatus(path(0) + "/roots") == nil)
         #expect(try mirrored == [[], [1], [1]])
     }
+
+    @Test func aDiskThatIsUnmountedDuringASaveGetsNoManifest() async throws {
+        let (disk, unmounted) = (data.directory + "/disk", data.directory + "/unmounted")
+        try FileSystem.makeDirectory(disk + "/roots")
+        // The save reads the previous manifest first, so a pipe in its place holds it there.
+        try #require(mkfifo(disk + "/roots.json", 0o600) == 0)
+        let saving = Task { [workers = data.workers] in
+            try await workers.run { try RecordFolder(in: disk).save(MirrorManifest()) }
+        }
+        let pipe = try await disks[0].fixture.workers.run { open(disk + "/roots.json", O_WRONLY) }
+        try FileSystem.rename(disk, to: unmounted)
+        try FileSystem.makeDirectory(disk)
+        close(pipe)
+
+        await #expect(throws: IOError.self) { try await saving.value }
+        #expect(try FileSystem.loadNames(ifPresent: disk).isEmpty)
+    }
 }

@@ -114,7 +114,9 @@ struct RecordFolder: Sendable {
         var current: [String]
     }
 
-    private var manifestPath: String { top + "/roots.json" }
+    private static let manifestName = "roots.json"
+
+    private var manifestPath: String { top + "/" + Self.manifestName }
 
     /// `nil` also for a corrupt file: every mirror has another copy.
     func loadManifest() throws -> MirrorManifest? {
@@ -138,6 +140,8 @@ struct RecordFolder: Sendable {
         let document = Document(
             epoch: manifest.epoch, strength: manifest.strength,
             current: manifest.current.sorted().map(\.description))
-        try FileSystem.saveFile(manifestPath, Array(try JSONEncoder().encode(document)))
+        // A path through the folder stops resolving if the disk is unmounted after the check above.
+        try FileSystem.saveFile(
+            path + "/../" + Self.manifestName, Array(try JSONEncoder().encode(document)))
     }
 }
