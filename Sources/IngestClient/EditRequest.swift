@@ -5,8 +5,6 @@ import IngestAPI
 package struct EditRequest: Sendable {
     package var owner: String?
     package var draft: String?
-    /// Gets the name of the draft that a commit without `draft` has taken.
-    package var onDraftSelected: @Sendable (String) -> Void = { _ in }
     package var isDryRun = false
     /// See `EditParameters.skipsLost`.
     package var skipsLost = false
@@ -16,6 +14,7 @@ package struct EditRequest: Sendable {
     package var version = VersionParameters()
 
     private let retries: Retries
+    private let notify: NoticeHandler
 
     /// - Parameter retryDuration: `nil` means one minute, but no retry if the service is unreachable
     ///   at the start.
@@ -23,6 +22,7 @@ package struct EditRequest: Sendable {
         retries = Retries(
             patience: retryDuration ?? .seconds(60), waitsForService: retryDuration != nil,
             notify: notify)
+        self.notify = notify
     }
 
     /// Removes all paths in one edit.
@@ -66,9 +66,12 @@ package struct EditRequest: Sendable {
             return try await commitCurrentDraft(of: dataset, client)
         } catch let error as ClientError where error.errorCode == .draftNotFound && !requiresDraft {
             var retries = retries
-            let newest = try await retries.run {
-                try await client.catalogEntry(DatasetAddress(dataset, owner: owner)).latest
+            let entry = try await retries.run {
+                try await client.catalogEntry(DatasetAddress(dataset, owner: owner))
             }
+            // The caller may have meant one of the drafts that the error lists.
+            if draft == nil, entry.drafts?.isEmpty == false { notify("\(error)") }
+            let newest = entry.latest
             try version.checkCondition(newest: newest?.version, of: dataset)
             var edit = EditDocument(dataset: dataset, changed: false)
             (edit.version, edit.root, edit.isDryRun) = (newest?.version, newest?.pin.root, isDryRun)
@@ -87,9 +90,7 @@ package struct EditRequest: Sendable {
         while true {
             request.draft = seen.name
             do {
-                let edit = try await request.send(.commit, dataset, expecting: seen.id, client)
-                if draft == nil, let name = seen.name { onDraftSelected(name) }
-                return edit
+                return try await request.send(.commit, dataset, expecting: seen.id, client)
             } catch let error as ClientError where error.errorCode == .draftNotFound {
                 // A concurrent commit leaves the later writes, which may be the caller's.
                 let name = seen.name

@@ -35,20 +35,20 @@ extension ServiceClient {
     }
 
     /// - Parameter duration: How long the root can be restored, e.g. `24h`; `nil` deletes it now.
-    /// - Returns: The removed pin, which expires when its shards are deleted, and the number of
-    ///   versions and plain pins that the request removed.
+    /// - Parameter takesAll: Permits a CID that is the root of several datasets or pins.
+    /// - Returns: The removed pin, which expires when its shards are deleted.
     package func removePin(
-        _ root: String, owner: String?, keepingFor duration: String?, sparesLive: Bool = false
-    ) async throws -> (pin: PinDocument, claimCount: Int) {
+        _ root: String, owner: String?, keepingFor duration: String?, sparesLive: Bool = false,
+        takesAll: Bool = false
+    ) async throws -> PinDocument {
         let path =
             try sparesLive ? APIPath.removedPin(of: Self.component(root)) : Self.pinPath(root)
         let seen = try await versionNumber(
             of: root, owner: owner, in: duration == nil ? .any : .pinned)
-        let (bytes, headers) = try await removing(keepingFor: duration) {
-            try await call(
-                request(.DELETE, path, $0 + Self.items(["owner": owner])).expecting(seen))
+        let query = Self.items(["owner": owner]) + Self.items(all: takesAll)
+        return try await removing(keepingFor: duration) {
+            try decoded(await call(request(.DELETE, path, $0 + query).expecting(seen)).bytes)
         }
-        return (try decoded(bytes), headers.first(name: "X-Pin-Claims").flatMap { Int($0) } ?? 1)
     }
 
     /// What a reference means now, so that a delayed request cannot take a later meaning.
@@ -78,14 +78,14 @@ extension ServiceClient {
     }
 
     /// The claims that `removePin` would remove.
-    package func previewRemoval(_ root: String, owner: String?, isImmediate: Bool, sparesLive: Bool)
-        async throws -> [ClaimDocument]
-    {
+    package func previewRemoval(
+        _ root: String, owner: String?, isImmediate: Bool, sparesLive: Bool, takesAll: Bool
+    ) async throws -> [ClaimDocument] {
         let removal = sparesLive ? "removed" : isImmediate ? "immediate" : "undoable"
         do {
             return try await page(
                 APIPath.claims(on: try Self.component(root)),
-                Self.items(["removal": removal, "owner": owner])
+                Self.items(["removal": removal, "owner": owner]) + Self.items(all: takesAll)
             ).values
         } catch let error as ClientError where error.errorCode == .pathUnknown {
             throw ClientError.refused(
@@ -137,6 +137,8 @@ extension ServiceClient {
         }
         return root
     }
+
+    static func items(all takesAll: Bool) -> [QueryItem] { items(["all": takesAll ? "true" : nil]) }
 
     static func items(_ values: KeyValuePairs<String, String?>) -> [QueryItem] {
         values.compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }

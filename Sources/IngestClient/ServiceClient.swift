@@ -151,9 +151,9 @@ package final class ServiceClient: Sendable {
         try decoded(try await call(request(.POST, APIPath.tokens, query)).bytes)
     }
 
-    /// Takes one back.
-    package func removeToken(_ id: String) async throws {
-        _ = try await call(request(.DELETE, APIPath.token(escaped(id))))
+    /// - Parameter takesAll: Permits revoking several tokens that have this name.
+    package func removeToken(_ id: String, takesAll: Bool) async throws {
+        _ = try await call(request(.DELETE, APIPath.token(escaped(id)), Self.items(all: takesAll)))
     }
 
     /// What would make peers equally full.

@@ -26,9 +26,8 @@ struct PinCommand: AsyncParsableCommand {
             discussion: """
                 Shards are deleted after --keep-for; until then, `pin restore` undoes the removal. \
                 A name removes only its newest version; `dataset rm` removes all. A CID removes \
-                every live version and plain pin with that root, in all datasets. With --now, it deletes \
-                the removed ones only if there is no live one, or with --removed. The command \
-                names each version that it removes, and --dry-run shows them first.
+                the versions or the plain pin with that root. With --now, it deletes removed ones \
+                only if there is no live one, or with --removed.
 
                 Examples:
                   ingest-cli pin rm photos
@@ -41,6 +40,12 @@ struct PinCommand: AsyncParsableCommand {
 
         @Flag(help: "With --now: delete only versions and pins that are already removed.")
         var removed = false
+
+        @Flag(
+            help:
+                "Accept a CID that is the root of several datasets or pins, including removed ones."
+        )
+        var all = false
 
         @Flag(help: "List the versions and pins that would be removed, and remove nothing.")
         var dryRun = false
@@ -65,7 +70,8 @@ struct PinCommand: AsyncParsableCommand {
 
         private func preview(_ root: String, _ client: ServiceClient) async throws {
             let claims = try await client.previewRemoval(
-                root, owner: rootOptions.owner, isImmediate: removal.now, sparesLive: removed)
+                root, owner: rootOptions.owner, isImmediate: removal.now, sparesLive: removed,
+                takesAll: all)
             for claim in claims {
                 try service.report(
                     claim, as: "would \(removal.now ? "delete" : "remove") \(claim.text)")
@@ -73,8 +79,9 @@ struct PinCommand: AsyncParsableCommand {
         }
 
         private func remove(_ root: String, _ client: ServiceClient) async throws {
-            let (pin, claimCount) = try await client.removePin(
-                root, owner: rootOptions.owner, keepingFor: removal.undoWindow, sparesLive: removed)
+            let pin = try await client.removePin(
+                root, owner: rootOptions.owner, keepingFor: removal.undoWindow, sparesLive: removed,
+                takesAll: all)
             var text = "removed \(pin.cid)"
             if !removal.now, let end = pin.expireAt {
                 text += "; `pin restore` can undo this until \(end)"
@@ -82,11 +89,6 @@ struct PinCommand: AsyncParsableCommand {
             try service.report(pin, as: text)
             for claim in pin.claims ?? [] {
                 Console.notify("\(removal.now ? "deleted" : "removed") \(claim.text)")
-            }
-            if claimCount > 1, !removed {
-                Console.notify(
-                    "this removed all \(claimCount) versions and pins with that root; "
-                        + "NAME@VERSION removes only one")
             }
         }
     }

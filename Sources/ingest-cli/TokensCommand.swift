@@ -161,18 +161,20 @@ struct TokensCommand: AsyncParsableCommand {
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "rm", abstract: "Revoke a token on all servers.",
-            discussion: "A name also revokes the predecessors that a rotation left valid.")
+            commandName: "rm", abstract: "Revoke a token on all servers.")
 
         @Argument(
             help: ArgumentHelp("Token ID or name, as shown by tokens ls.", valueName: "token"))
         var id: String
 
+        @Flag(help: "Revoke every token with this name. Otherwise a name must have only one.")
+        var all = false
+
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
             try await service.withClient { client in
-                try await client.removeToken(id)
+                try await client.removeToken(id, takesAll: all)
                 try service.report(["id": id], as: "revoked \(id)")
             }
         }

@@ -58,7 +58,7 @@ extension IngestService {
         }
     }
 
-    /// Makes one version of `options.draft`, or of the dataset's only draft.
+    /// Makes one version of `options.draft`, or else of the draft `s3`.
     @discardableResult
     public func commit(_ dataset: String, options: EditOptions = EditOptions()) async throws
         -> EditResult

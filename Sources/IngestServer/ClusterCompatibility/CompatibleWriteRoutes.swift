@@ -138,8 +138,9 @@ struct CompatibleWriteRoutes: Sendable {
 
     private func unpin(_ call: APICall) async throws -> PinDocument {
         let (cid, token) = (try await target(of: call), call.token)
+        let reach = try RemovalReach(of: call)
         // A caller that may not remove the pin must not lose its fetches.
-        _ = try await driver.read { try $0.pinsToRemove(on: cid, by: token) }
+        _ = try await driver.read { try $0.pinsToRemove(on: cid, within: reach, by: token) }
         // Fetches go first, because one could pin the root again.
         let jobs = try await fetcher.jobs(for: cid, controlledBy: token).filter {
             $0.pinState != nil
@@ -147,7 +148,7 @@ struct CompatibleWriteRoutes: Sendable {
         for job in jobs { try await fetcher.remove(job.id) }
         if let pin = try await document(of: cid, for: token) {
             try await fetcher.maker.removeRestorably(
-                driver.read { try $0.pinsToRemove(on: cid, by: token) })
+                driver.read { try $0.pinsToRemove(on: cid, within: reach, by: token) })
             return pin
         }
         guard let job = jobs.last else { throw Self.notPinned(cid) }

@@ -136,9 +136,11 @@ extension CatalogRoutes {
     /// - Parameter name: `nil` selects the dataset's only draft that is not temporary.
     func draft(named name: String?, of dataset: Dataset) async throws -> Draft {
         let (drafts, userDrafts) = try await driver.read { state in
-            name == nil
-                ? (state.implicitDrafts(of: dataset.id), state.userDrafts(of: dataset.id))
-                : (state.drafts(of: dataset.id).filter { $0.id.name == name }, [])
+            let selected =
+                name == nil
+                ? state.implicitDrafts(of: dataset.id)
+                : state.drafts(of: dataset.id).filter { $0.id.name == name }
+            return (selected, state.userDrafts(of: dataset.id))
         }
         func askToSelect(among drafts: [Draft], _ description: String) -> String {
             let names = drafts.prefix(10).map(\.id.name).joined(separator: ", ")
@@ -148,8 +150,9 @@ extension CatalogRoutes {
         guard drafts.count <= 1 else {
             throw Problem(.ambiguousReference, askToSelect(among: drafts, "\(drafts.count) drafts"))
         }
-        if drafts.isEmpty, !userDrafts.isEmpty {
-            throw Problem(.draftNotFound, askToSelect(among: userDrafts, "only temporary drafts"))
+        if drafts.isEmpty, !userDrafts.isEmpty, name == nil || name == defaultDraft {
+            let others = name.map { "no draft '\($0)', only others" } ?? "only temporary drafts"
+            throw Problem(.draftNotFound, askToSelect(among: userDrafts, others))
         }
         guard let draft = drafts.first else {
             throw DatasetEditError.noDraft(

@@ -62,8 +62,9 @@ struct KuboPinRoutes: Sendable {
         let cids = try await resolve(parameters, for: call)
         let response = try Self.output(cids, parameters)
         _ = try await records(of: cids, for: call.token)
+        let reach = try RemovalReach(of: call)
         let pins = try await driver.read { [token = call.token] state in
-            try cids.flatMap { try state.pinsToRemove(on: $0, by: token) }
+            try cids.flatMap { try state.pinsToRemove(on: $0, within: reach, by: token) }
         }
         try await fetcher.maker.removeRestorably(pins)
         return response

@@ -110,11 +110,12 @@ struct PinningServiceRoutes: Sendable {
     private func remove(_ call: APICall) async throws -> Response {
         _ = try await status(call)
         let (cid, token) = (try call.cid(), call.token)
+        let reach = try RemovalReach(of: call)
         // A caller that may not remove the pin must not lose its requests.
-        _ = try await driver.read { try $0.pinsToRemove(on: cid, by: token) }
+        _ = try await driver.read { try $0.pinsToRemove(on: cid, within: reach, by: token) }
         let forgotten = try await forgetJobs(call, keeping: nil)
         // A job may have committed before it was cancelled.
-        let pins = try await driver.read { try $0.pinsToRemove(on: cid, by: token) }
+        let pins = try await driver.read { try $0.pinsToRemove(on: cid, within: reach, by: token) }
         guard call.caller.isAdmin || forgotten > 0 || !pins.isEmpty else {
             throw Problem(.forbidden, "removing another token's request requires the admin scope")
         }

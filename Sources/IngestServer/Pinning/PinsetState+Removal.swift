@@ -9,7 +9,9 @@ extension PinsetState {
     /// The caller's own pins on a root. An admin that has none removes those of the only owner.
     ///
     /// - Returns: Nothing if the caller sees no pin.
-    func pinsToRemove(on cid: CID, by token: TokenRecord?) throws -> [PinReference] {
+    func pinsToRemove(on cid: CID, within reach: RemovalReach, by token: TokenRecord?) throws
+        -> [PinReference]
+    {
         guard let pin = root(cid, seenBy: token) else { return [] }
         guard hasClaims else { return [try pinToReplace(pin, by: token)] }
         var claims = ownClaims(on: cid, of: token)
@@ -18,6 +20,8 @@ extension PinsetState {
         }
         let pins = try claims.compactMap { record(of: $0) }.map { try removable($0, by: token) }
         guard Set(claims.map(\.owner)).count == 1 else { throw Self.severalOwners(of: cid) }
+        // These APIs neither list nor delete removed claims, so the caller cannot mean one.
+        try reach.check(claims, on: cid, in: self)
         return pins
     }
 
@@ -53,6 +57,6 @@ extension PinsetState {
         Problem(
             .conflict,
             "\(root) is pinned by several other owners; remove one version with `ingest-cli pin rm "
-                + "NAME@VERSION --owner OWNER`, or all with `ingest-cli pin rm CID`")
+                + "NAME@VERSION --owner OWNER`, or all with `ingest-cli pin rm --all CID`")
     }
 }

@@ -117,6 +117,7 @@ extension PinRoutes {
     /// - Parameter sparesLive: Permanently deletes only claims that are already removed.
     func removePin(_ call: APICall, sparesLive: Bool = false) async throws -> Response {
         let window = try sparesLive ? nil : editor.undoWindow(of: call)
+        let reach = try RemovalReach(of: call)
         let target = try await target(of: call, in: window == nil ? .pinnedOrRemoved : .pinned)
         if let expected = call.expectedNumber, let name = target.name,
             let found = target.claim?.version?.number, found != expected
@@ -130,7 +131,8 @@ extension PinRoutes {
         let end = try await editor.end(ofUndoWindow: window, for: call.token)
         while true {
             do {
-                return try await remove(target, until: end, sparesLive: sparesLive, for: call.token)
+                return try await remove(
+                    target, within: reach, until: end, sparesLive: sparesLive, for: call.token)
             } catch let error as CommandRefused where error.refusal == .catalog(.claimChanged) {
                 // A concurrent request has deleted one of the claims, which this peer now knows.
             }
@@ -138,14 +140,13 @@ extension PinRoutes {
     }
 
     private func remove(
-        _ target: Resolution, until end: LogTime?, sparesLive: Bool, for token: TokenRecord?
-    )
-        async throws -> Response
-    {
+        _ target: Resolution, within reach: RemovalReach, until end: LogTime?, sparesLive: Bool,
+        for token: TokenRecord?
+    ) async throws -> Response {
         let root = target.root
         let (claims, found) = try await driver.read { state -> ([Claim], PinDocument?) in
             let claims = try state.claimsToRemove(
-                target, for: token, isImmediate: end == nil, sparesLive: sparesLive)
+                target, within: reach, for: token, isImmediate: end == nil, sparesLive: sparesLive)
             if let shown = Claim.displayed(among: claims) {
                 var document = state.pinDocument(of: shown)
                 document?.claims = claims.map { state.document(of: $0, removedUntil: end) }
@@ -176,6 +177,7 @@ extension PinRoutes {
             throw Problem(.badParameter, "removal must be undoable, immediate or removed")
         }
         let isImmediate = removal != "undoable"
+        let reach = try RemovalReach(of: call)
         let target = try await target(
             of: call, in: isImmediate ? .pinnedOrRemoved : .pinned, isWrite: removal != nil)
         let documents = try await driver.read { [token = call.token] state in
@@ -183,7 +185,8 @@ extension PinRoutes {
                 try removal == nil
                 ? state.claims(on: target.root).filter { token?.maySee($0.options) != false }
                 : state.claimsToRemove(
-                    target, for: token, isImmediate: isImmediate, sparesLive: removal == "removed")
+                    target, within: reach, for: token, isImmediate: isImmediate,
+                    sparesLive: removal == "removed")
             return claims.map { state.document(of: $0, removedUntil: $0.removal?.until) }
         }
         guard !documents.isEmpty else { throw Self.notPinned(target.root) }
@@ -232,11 +235,21 @@ extension PinsetState {
 
     /// An immediate removal reaches removed claims once no live one is left.
     fileprivate func claimsToRemove(
-        _ target: Resolution, for token: TokenRecord?, isImmediate: Bool, sparesLive: Bool
+        _ target: Resolution, within reach: RemovalReach, for token: TokenRecord?,
+        isImmediate: Bool, sparesLive: Bool
     ) throws -> [Claim] {
-        let all = claims(addressedBy: target).filter { $0.isLive ? !sparesLive : isImmediate }
-        let permitted = all.filter { Permission.remove.isGranted(to: token, on: $0) }
-        if permitted.isEmpty { try PinRoutes.checkVisible(all, permit: .remove, token) }
+        func isPermitted(_ claim: Claim) -> Bool {
+            Permission.remove.isGranted(to: token, on: claim)
+        }
+        let addressed = claims(addressedBy: target).filter { !$0.isLive || !sparesLive }
+        let removable = addressed.filter { $0.isLive || isImmediate }
+        let permitted = removable.filter(isPermitted)
+        guard !permitted.isEmpty else {
+            try PinRoutes.checkVisible(removable, permit: .remove, token)
+            return []
+        }
+        // Removed claims count, because the caller may have meant one of them.
+        try reach.check(addressed.filter(isPermitted), on: target.root, in: self)
         return permitted.contains(where: \.isLive) ? permitted.filter(\.isLive) : permitted
     }
 

@@ -21,7 +21,7 @@ struct TokenRoutes: Sendable {
         [
             Route(.get, "/tokens", scopes: [.admin]) { _ in try .lines(await tokens()) },
             Route(.post, "/tokens", scopes: [.admin]) { try .json(await addToken($0.query())) },
-            Route(.delete, "/tokens/{id}", scopes: [.admin]) { try await removeToken($0.argument) },
+            Route(.delete, "/tokens/{id}", scopes: [.admin]) { try await removeTokens($0) },
             Route(.post, "/tokens/{id}/rotate", scopes: [.admin], freshness: .current) {
                 try .json(await rotateToken($0.argument, $0.query()))
             },
@@ -88,7 +88,7 @@ struct TokenRoutes: Sendable {
         let parameters = try RotationParameters(parsing: query, now: .now)
         try checkAuthentication()
         try await versions.require(version: 3, for: "rotating a token")
-        let old = try await select(idOrName).current
+        let old = try await select(idOrName).current()
         let overlapEnd = LogTime(parameters.overlapEnd)
         let end = parameters.expireAt.map { LogTime($0) } ?? old.end
         guard end.map({ $0 > overlapEnd }) ?? true else {
@@ -140,9 +140,10 @@ struct TokenRoutes: Sendable {
         }
     }
 
-    private func removeToken(_ idOrName: String) async throws -> Response {
-        let selection = try await select(idOrName)
-        for token in selection.predecessors + [selection.current] {
+    private func removeTokens(_ call: APICall) async throws -> Response {
+        let selection = try await select(call.argument)
+        try RemovalReach(of: call).check(selection.valid(at: .wallClock()), named: call.argument)
+        for token in selection.tokens {
             try await driver.perform(.removeToken(digest: token.digest))
         }
         try await revoked.record()

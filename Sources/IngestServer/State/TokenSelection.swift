@@ -2,32 +2,38 @@ import IngestAPI
 import Pinset
 
 /// The cluster-wide tokens that an ID or a name selects.
-///
-/// A name selects several tokens only if they look like a token and its predecessors: they have
-/// the same permissions, and one of them outlasts the others.
 struct TokenSelection {
-    /// The token that expires last.
-    let current: TokenRecord
-    let predecessors: [TokenRecord]
+    /// At least one.
+    let tokens: [TokenRecord]
+    private let idOrName: String
 
-    init(_ idOrName: String, among tokens: [TokenRecord]) throws {
-        let named =
-            tokens.first { $0.id == idOrName }.map { [$0] } ?? tokens.filter { $0.name == idOrName }
-        guard let current = named.max(by: { Self.end(of: $0) < Self.end(of: $1) }) else {
+    init(_ idOrName: String, among all: [TokenRecord]) throws {
+        self.idOrName = idOrName
+        tokens = all.first { $0.id == idOrName }.map { [$0] } ?? all.filter { $0.name == idOrName }
+        guard !tokens.isEmpty else {
             let shown = RequestTarget.mayBeSecret(idOrName) ? "given" : "'\(idOrName)'"
             throw Problem(
                 .notFound,
                 "no cluster-wide token has the ID or name \(shown); list tokens with "
                     + "ingest-cli tokens ls, or edit api.token-file to revoke a token in that file")
         }
-        self.current = current
-        predecessors = named.filter { $0.id != current.id }
-        guard predecessors.allSatisfy({ Self.precedes($0, current) }) else {
-            let ids = named.map(\.id).joined(separator: ", ")
+    }
+
+    func valid(at time: LogTime) -> [TokenRecord] {
+        tokens.filter { Self.end(of: $0) > time.millisecondsSinceEpoch }
+    }
+
+    /// The token that the others precede: it has their permissions, and outlasts them.
+    func current() throws -> TokenRecord {
+        guard let last = tokens.max(by: { Self.end(of: $0) < Self.end(of: $1) }),
+            tokens.allSatisfy({ $0.id == last.id || Self.precedes($0, last) })
+        else {
+            let ids = tokens.map(\.id).joined(separator: ", ")
             throw Problem(
-                .conflict, "\(named.count) tokens are named '\(idOrName)'; select one by ID: \(ids)"
-            )
+                .conflict,
+                "\(tokens.count) tokens are named '\(idOrName)'; select one by ID: \(ids)")
         }
+        return last
     }
 
     private static func precedes(_ token: TokenRecord, _ successor: TokenRecord) -> Bool {

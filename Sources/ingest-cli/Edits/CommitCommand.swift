@@ -12,10 +12,6 @@ struct CommitCommand: AsyncParsableCommand {
             Without a draft, the exit code is 2. Use --if-pending for a periodic commit, and where \
             another writer may already have committed your changes.
 
-            If jobs have drafts of their own, pass --draft or set api.default-draft on the servers. \
-            Otherwise the command may commit the unfinished draft of another job. The draft of the \
-            S3 bucket NAME is s3.
-
             Examples:
               ingest-cli commit photos -m 'Import 2026'
               ingest-cli commit -Q --draft import photos
@@ -24,7 +20,8 @@ struct CommitCommand: AsyncParsableCommand {
     @Argument(help: "Dataset name.")
     var name: String
 
-    @Option(help: "The draft to commit. Default: api.default-draft, or else the only draft.")
+    @Option(
+        help: "The draft to commit. Default: s3, the draft of the S3 bucket (api.default-draft).")
     var draft: String?
 
     @Flag(help: "Succeed and print the newest version if there is no draft to commit.")
@@ -46,11 +43,6 @@ struct CommitCommand: AsyncParsableCommand {
     func run() async throws {
         var request = try flags.request(draft: draft)
         (request.skipsLost, request.isNewVersion) = (skipLost, newVersion)
-        if !flags.edit.quieter {
-            request.onDraftSelected = {
-                Console.notify("no --draft was given, so this is draft \($0)")
-            }
-        }
         try await service.withDatasetClient { client in
             do {
                 let edit = try await request.commit(name, requiresDraft: !ifPending, client)

@@ -79,7 +79,9 @@ struct DraftCommand: AsyncParsableCommand {
         @Argument(help: "Dataset name.")
         var name: String
 
-        @Option(help: "The draft to delete. Default: api.default-draft, or else the only draft.")
+        @Option(
+            help:
+                "The draft to delete. Default: s3, the draft of the S3 bucket (api.default-draft).")
         var draft: String?
 
         @OptionGroup var rootOptions: RootOptions

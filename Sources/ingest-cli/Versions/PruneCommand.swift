@@ -93,7 +93,7 @@ struct PruneCommand: AsyncParsableCommand {
             }
             let pin = try await client.removePin(
                 version.root, owner: nil, keepingFor: removal.undoWindow
-            ).pin
+            )
             try report(PruneLine(.removed, version, undoEnd: removal.now ? nil : pin.expireAt))
         }
     }

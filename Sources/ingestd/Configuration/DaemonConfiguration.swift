@@ -155,7 +155,7 @@ struct DaemonConfiguration: Sendable {
             ? nil : try values.duration(.undoLimit, in: .seconds(86_400)...(.seconds(315_360_000)))
         let undoWindows = Duration.seconds(1)...(undoLimit ?? .seconds(315_360_000))
         defaultUndoWindow =
-            values.text(.defaultUndoWindow).isEmpty
+            ["", KeepFor.immediate].contains(values.text(.defaultUndoWindow))
             ? nil : try values.duration(.defaultUndoWindow, in: undoWindows)
         let draft = values.text(.defaultDraft)
         guard draft.isEmpty || Draft.isValidName(draft) else {

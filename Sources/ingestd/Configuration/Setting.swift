@@ -74,16 +74,16 @@ struct Setting: Sendable {
             further requests get HTTP 429, or are delayed on gateway.listen. 0: unlimited.
             """)
     static let defaultUndoWindow = Setting(
-        name: "api.keep-for", defaultValue: "", comparedAs: .duration,
+        name: "api.keep-for", defaultValue: "24h", previousDefault: "", comparedAs: .duration,
         help: """
-            Undo window of an HTTP removal that has no keep-for parameter, such as 24h.
-            Empty: such a removal deletes immediately.
+            Undo window of an HTTP removal that has no keep-for parameter.
+            none or empty: such a removal deletes immediately.
             """)
     static let defaultDraft = Setting(
-        name: "api.default-draft", defaultValue: "", comparedAs: .text,
+        name: "api.default-draft", defaultValue: "s3", previousDefault: "", comparedAs: .text,
         help: """
-            The draft that a commit or a discard takes if it names none, such as s3.
-            Empty: the dataset's only draft, which may be that of a running job.
+            The draft that a commit or a discard takes if it names none.
+            Empty: the dataset's only draft.
             """)
     static let undoLimit = Setting(
         name: "api.max-keep-for", defaultValue: "", comparedAs: .duration,

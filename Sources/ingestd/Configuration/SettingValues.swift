@@ -103,9 +103,7 @@ struct SettingValues {
                 return "\(start) no audit entry is deleted; \(advice)"
             }
             guard let usual = GoDuration.parse(setting.defaultValue) else {
-                let isDuration = [Setting.defaultUndoWindow, .undoLimit].contains {
-                    $0.name == setting.name
-                }
+                let isDuration = setting.name == Setting.undoLimit.name
                 return isDuration && number > 0 ? "\(start) it means seconds; \(advice)" : nil
             }
             return usual >= .seconds(300) && number <= usual.components.seconds / 10
