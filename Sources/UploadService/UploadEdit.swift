@@ -26,6 +26,7 @@ struct UploadEdit {
         destination = EditDestination(
             options: options, intent: plan.intent, quotaByteCount: plan.quotaByteCount)
         terms.condition = target.condition
+        terms.addsOnly = target.addsOnly
         terms.keepsAllBlocks = !allowsBase
     }
 

@@ -11,6 +11,7 @@ package enum DatasetEditError: CodedError, Equatable {
     case unknownCIDOptions(dataset: String)
     case foreignCID(CID, cidOptions: String)
     case lostWrites(draft: String, changeCount: Int)
+    case notAbsent(dataset: String, count: Int)
     case severalRoots
     case sourceChanged(EditPath)
     case sourceNotFound(CID)
@@ -22,6 +23,7 @@ package enum DatasetEditError: CodedError, Equatable {
         case .noVersion, .sourceNotFound: .pinNotFound
         case .noDraft, .otherDraft: .draftNotFound
         case .unknownCIDOptions, .foreignCID: .cidOptionsDiffer
+        case .notAbsent: .preconditionFailed
         case .severalRoots: .badCAR
         case .sourceChanged, .lostWrites: .conflict
         case .shardUnavailable, .logUnreachable: .unavailable
@@ -49,6 +51,9 @@ package enum DatasetEditError: CodedError, Equatable {
         case .lostWrites(let draft, let count):
             "draft '\(draft)' has lost \(count) changes together with their paths; restore the disk, "
                 + "or commit the other changes with --skip-lost or ?skip-lost=true"
+        case .notAbsent(let dataset, let count):
+            "'\(dataset)' has other content at \(count) of the upload's paths, so nothing was "
+                + "stored; omit if-absent to overwrite it"
         case .severalRoots: "a CAR with a target must have one root; send one upload for each"
         case .sourceChanged(let path):
             "'\(path)' kept changing while it was being moved; retry when its writers have finished"

@@ -159,7 +159,11 @@ struct EditAttempt {
             return try await treeEditor.move(from, to: to, in: root, emit: emit)
         case .commit: changes = edit.selection(tree.changes(inRuns: runs))
         }
-        return try await treeEditor.apply(changes, to: root, emit: emit)
+        let result = try await treeEditor.apply(changes, to: root, emit: emit)
+        if edit.terms.addsOnly, result.replacedCount > 0 {
+            throw DatasetEditError.notAbsent(dataset: destination.name, count: result.replacedCount)
+        }
+        return result
     }
 
     /// Stores the base's nodes again that only an index still has. No edit would write them, so

@@ -9,6 +9,8 @@ import ShardReading
 package struct PutTerms: Sendable {
     /// On the entry that the payload replaces.
     package var condition: EntryCondition?
+    /// The edit must not replace a file with other content.
+    package var addsOnly = false
     /// The result must not depend on stored copies of the payload's blocks.
     package var keepsAllBlocks = false
 

@@ -145,6 +145,7 @@ package struct AddParameters: Equatable, Sendable {
         add("draft", target?.draft)
         add("temporary", target?.isTemporary ?? false, default: false)
         add("dataset-id", target?.datasetID.map { "\($0)" })
+        add("if-absent", target?.addsOnly ?? false, default: false)
         add("base", base)
         add("base-owner", baseOwner)
         add("content-size", totals.contentByteCount.map { "\($0)" })

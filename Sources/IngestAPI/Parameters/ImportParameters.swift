@@ -28,7 +28,9 @@ package struct ImportParameters: Equatable, Sendable {
         "urls", "delete", "keep-going", "rate", "format", "max-expansion", "name-encoding",
         "ignore", "dereference-symlinks", "opaque-etags",
     ]
-    private static let refused = ["draft", "base", "mode", "mtime", "wrap-with-directory"]
+    private static let refused = [
+        "draft", "base", "mode", "mtime", "wrap-with-directory", "if-absent",
+    ]
 
     package init(parsing items: [QueryItem], now: WallTime) throws(ParameterError) {
         var reader = try ParameterReader(items.filter { Self.names.contains($0.name) })

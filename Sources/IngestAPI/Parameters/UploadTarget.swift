@@ -11,12 +11,14 @@ package struct UploadTarget: Equatable, Sendable {
     package var hasProfile = false
     /// `EditTargetDocument.id`. The upload edits that dataset, even if its name has changed.
     package var datasetID: Int?
+    /// The upload fails if it would replace a file with other content. Not for a draft.
+    package var addsOnly = false
     /// The body is the file at `path`, without a form. No query expresses it.
     package var isFile = false
     /// On the file that it replaces. No query expresses it.
     package var condition: EntryCondition?
 
-    static let names = ["target", "draft", "temporary", "dataset-id"]
+    static let names = ["target", "draft", "temporary", "dataset-id", "if-absent"]
 
     package init(path: DatasetPath, draft: String? = nil, hasProfile: Bool = false) {
         self.path = path
@@ -32,11 +34,19 @@ package struct UploadTarget: Equatable, Sendable {
         let draft = try reader.draftName()
         let isTemporary = try reader.isTemporary(draft)
         let datasetID: Int? = try reader.number("dataset-id", in: 1...1 << 62)
+        let addsOnly = try reader.flag("if-absent") ?? false
+        if addsOnly, draft != nil {
+            throw .contradiction(
+                "if-absent", "draft", advice: "for one file, send the header If-None-Match: *")
+        }
         // An empty target must not turn an edit into an add, which would drop all other files.
         guard items.contains(where: { $0.name == "target" }) else {
             if let datasetID {
                 throw .unsupported(
                     name: "dataset-id", value: "\(datasetID)", advice: "it requires target")
+            }
+            if addsOnly {
+                throw .unsupported(name: "if-absent", value: "true", advice: "it requires target")
             }
             guard let draft else { return nil }
             throw .unsupported(name: "draft", value: draft, advice: "it requires target")
@@ -50,6 +60,7 @@ package struct UploadTarget: Equatable, Sendable {
             hasProfile: items.contains { $0.name == "profile" && $0.value != "" })
         target.datasetID = datasetID
         target.isTemporary = isTemporary
+        target.addsOnly = addsOnly
         return target
     }
 }

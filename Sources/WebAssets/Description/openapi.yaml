@@ -43,6 +43,7 @@ paths:
         - {name: name, in: query, description: 'The dataset that gets a new version. Omitted redundancy, allocations, shard size and metadata are those of its policy', schema: {type: string, maxLength: 255}}
         - {name: target, in: query, description: 'Put the upload at this path of the dataset instead of replacing the dataset. Below a path that ends in a slash, each top-level part keeps its name. CID options default to those of the dataset', schema: {type: string}}
         - {name: dataset-id, in: query, description: 'With a target, the id of GET /edits/target. The upload edits that dataset even after a rename, and fails if it was removed', schema: {type: integer}}
+        - &ifAbsent {name: if-absent, in: query, description: 'With a target and no draft: fail with 412 if the upload would replace a file with other content', schema: {type: boolean, default: false}}
         - &draft {name: draft, in: query, description: 'Write to this draft instead of creating a version. An upload also needs a target', schema: {type: string, maxLength: 64}}
         - &temporary {name: temporary, in: query, description: 'If this write creates the draft, the ingest scope can discard it, and it expires after api.upload-lease without a write. Requires cluster version 9', schema: {type: boolean, default: false}}
         - &message {name: message, in: query, description: 'Describes the version, in at most 4096 bytes. Requires a name', schema: {type: string}}
@@ -121,6 +122,7 @@ paths:
         - *temporary
         - *message
         - *ifVersion
+        - *ifAbsent
         - *batch
         - *erasure
         - *erasureMin
@@ -174,6 +176,7 @@ paths:
         - *draft
         - *message
         - *ifVersion
+        - *ifAbsent
         - *batch
         - *erasure
         - *erasureMin
