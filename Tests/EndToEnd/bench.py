@@ -24,6 +24,8 @@ class Bench:
         self.resources = contextlib.ExitStack()
         # What gives the manual's examples a team's token: variables of a shell, and options of `tokens add`.
         self.shell_environment, self.token_options = {}, ''
+        # The browser that `open_browser` starts, if the check depends on one.
+        self.browser = None
         self._daemons = []
 
     def scaled(self, complete, *, reduced):
