@@ -81,6 +81,33 @@ int cshims_fresh_status(int directory, const char *path, struct stat *status, in
     return 0;
 }
 
+int cshims_birth_time(int directory, const char *path, int flags, struct timespec *time)
+{
+    struct statx found;
+    if (statx(directory, path, flags | AT_NO_AUTOMOUNT, STATX_BTIME, &found) != 0) return -1;
+    if (!(found.stx_mask & STATX_BTIME)) return -1;
+    *time = (struct timespec){found.stx_btime.tv_sec, found.stx_btime.tv_nsec};
+    return 0;
+}
+
+int cshims_page_cache_kind(int descriptor)
+{
+    struct statfs volume;
+    if (fstatfs(descriptor, &volume) != 0) return -1;
+    switch ((uint32_t)volume.f_type) {
+    case TMPFS_MAGIC:
+    case RAMFS_MAGIC:
+    case HUGETLBFS_MAGIC: return CSHIMS_PAGES_IN_MEMORY;
+    case OVERLAYFS_SUPER_MAGIC: return CSHIMS_PAGES_BELOW;
+    default: return CSHIMS_PAGES_WRITTEN_BACK;
+    }
+}
+
+int cshims_start_write_back(int descriptor)
+{
+    return sync_file_range(descriptor, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
+}
+
 int cshims_is_on_btrfs(int descriptor)
 {
     struct statfs volume;

@@ -23,7 +23,9 @@ package struct AddInput: Sendable {
     package var followsArguments = false
     package var followsSymlinks = false
     package var rules = IgnoreRules()
-    package var includesHidden = false
+    /// Accepts a source that has no file, but symlinks to data outside itself.
+    package var keepsOutwardLinks = false
+    package var includesHidden = true
     package var preservesMode = false
     package var preservesMtime = false
     /// A single hard disk is fastest if a large file is read by one call at a time.
@@ -52,8 +54,18 @@ package struct AddInput: Sendable {
         }
     }
 
+    /// Use them in order. The last one finds the entries that have moved within or between the trees.
     package func walks() -> [TreeWalk] {
-        trees.map { TreeWalk($0, of: self) }
+        let moves = MoveCheck(self)
+        return trees.indices.map {
+            TreeWalk(trees[$0], of: self, moves: moves, isLast: $0 == trees.count - 1)
+        }
+    }
+
+    /// Reads the modes and times that these CID options store.
+    package mutating func readAttributes(for overrides: ImportOptions.Overrides) {
+        preservesMode = overrides.preserveMode ?? false
+        preservesMtime = overrides.preserveMtime ?? false
     }
 
     package var stream: StreamInput? {

@@ -7,7 +7,15 @@ package struct FileStamp: Equatable, Sendable {
     /// Whether its ctime has nanoseconds. Without them, two files can have equal stamps by chance.
     let isPrecise: Bool
 
-    /// Stamps a file whose content has not been read yet.
+    /// The stamp to record for a file that is about to be read.
+    ///
+    /// - Returns: `nil` also if a write through a memory mapping could leave the stamp as it is.
+    package init?(beforeReading file: FileDescriptor, _ status: FileStatus) {
+        guard file.exposeMappedWrites(status) else { return nil }
+        self.init(status)
+    }
+
+    /// The stamp to compare with a recorded one.
     ///
     /// - Returns: `nil` if the file changed so recently that another write could leave its
     ///   timestamps as they are.

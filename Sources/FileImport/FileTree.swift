@@ -7,19 +7,26 @@ import Multiformats
 public struct FileTree: Sendable {
     /// A symlink is stored as a symlink, unless the path ends with a slash.
     public var path: String
-    public var profile: ImportProfile
+    /// Unless it is set, a new version takes the CID options of its dataset.
+    public var profile: ImportProfile {
+        get { chosenProfile ?? .unixfsV1_2025 }
+        set { chosenProfile = newValue }
+    }
+    package private(set) var chosenProfile: ImportProfile?
     /// Deviations from the profile, such as another chunker.
     public var overrides = ImportOptions.Overrides()
     /// Whether entries whose names start with a dot are included.
-    public var includesHidden = false
+    public var includesHidden = true
     /// Stores the targets of symlinks instead of the links. Broken links and cycles are errors.
     public var followsSymlinks = false
+    /// Allows the upload of a tree that has no file, but symlinks to data outside itself.
+    public var keepsOutwardSymlinks = false
     /// Entries to skip, in .gitignore syntax.
     public var ignorePatterns: [String] = []
 
-    public init(_ path: String, profile: ImportProfile = .unixfsV1_2025) {
+    public init(_ path: String, profile: ImportProfile? = nil) {
         self.path = path
-        self.profile = profile
+        chosenProfile = profile
     }
 
     /// Reads the tree and computes its root on all cores, without storing any block.
@@ -44,8 +51,8 @@ public struct FileTree: Sendable {
         var input = AddInput(source: .trees([try AddInput.tree(RawPath(bytes: path.utf8))]))
         input.includesHidden = includesHidden
         input.followsSymlinks = followsSymlinks
-        input.preservesMode = overrides.preserveMode ?? false
-        input.preservesMtime = overrides.preserveMtime ?? false
+        input.keepsOutwardLinks = keepsOutwardSymlinks
+        input.readAttributes(for: overrides)
         for pattern in ignorePatterns { input.rules.add(line: Array(pattern.utf8)) }
         return input
     }
@@ -62,8 +69,11 @@ public struct ImportedTree: Sendable {
     public let skippedSpecialPaths: [String]
     /// Skipped hidden files that a data format needs, such as Zarr's `.zarray`: one for each name.
     public let skippedFormatPaths: [String]
-    /// Entries that were removed, renamed or created while the tree was read, and are not in it.
+    /// Entries that were removed or moved while the tree was read, and are not in it.
     public let skippedChangedPaths: [String]
+    /// False if the source has, or may have, an entry that is neither in the root nor excluded.
+    /// `ingest-cli add` then exits with 3.
+    public let isComplete: Bool
 
     package init(_ root: ImportedEntry, _ omissions: [WalkOmissions]) {
         cid = root.cid
@@ -71,6 +81,7 @@ public struct ImportedTree: Sendable {
         skippedHiddenCount = omissions.reduce(0) { $0 + $1.hiddenCount }
         skippedSpecialPaths = omissions.flatMap(\.specialPaths)
         skippedFormatPaths = omissions.flatMap { $0.formatPaths.values.sorted() }
-        skippedChangedPaths = omissions.flatMap { $0.vanishedPaths + $0.latePaths }
+        skippedChangedPaths = omissions.flatMap { $0.vanishedPaths + $0.moved.missed.first }
+        isComplete = !omissions.contains(where: \.isPartial)
     }
 }

@@ -21,7 +21,7 @@ package struct LiveFiles: Sendable {
 
     /// Files that change from now on count as live.
     package init(keepsGoing: Bool) {
-        start = .now
+        start = FileClock.now
         self.keepsGoing = keepsGoing
     }
 
@@ -60,7 +60,7 @@ package struct LiveFiles: Sendable {
     private func attemptCopy(_ file: FileDescriptor, _ status: FileStatus) throws -> Copy {
         let copy = Copy(
             content: try ImportWorkshop.makeScratch().makeFile(), status: status,
-            stamp: FileStamp(status))
+            stamp: FileStamp(beforeReading: file, status))
         var buffer = [UInt8](repeating: 0, count: min(copy.status.byteCount, 1 << 20))
         for offset in stride(from: 0, to: copy.status.byteCount, by: 1 << 20) {
             try Task.checkCancellation()
@@ -87,11 +87,17 @@ package struct FileKeepsChanging: Error, CustomStringConvertible {
     }
 }
 
-extension timespec {
-    package static var now: timespec {
-        var now = timespec()
-        clock_gettime(CLOCK_REALTIME, &now)
-        return now
+/// The time to compare with the times of files.
+package enum FileClock {
+    package static var now: timespec { read(CLOCK_REALTIME) }
+
+    /// No later change of a local file gets an earlier time. `now` is ahead by up to one tick.
+    static var lastTick: timespec { read(CLOCK_REALTIME_COARSE) }
+
+    private static func read(_ clock: clockid_t) -> timespec {
+        var time = timespec()
+        clock_gettime(clock, &time)
+        return time
     }
 }
 

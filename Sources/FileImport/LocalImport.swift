@@ -70,6 +70,7 @@ package struct LocalImport {
             // The walk blocks its thread, which other tasks may be waiting for.
             if count.isMultiple(of: 64) { await Task.yield() }
             do {
+                if try walk.advanceMoveCheck() { continue }
                 guard let entry = try walk.next() else { break }
                 if let failure = try await add(entry, readers: walk.readers) {
                     failures.append(failure)

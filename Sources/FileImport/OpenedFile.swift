@@ -42,7 +42,7 @@ struct OpenedFile: Sendable {
         file = opened
         // With the earlier status, the reader of a file that keeps changing notices that.
         status = before.hasSameContent(as: after) ? after : before
-        stamp = FileStamp(status)
+        stamp = FileStamp(beforeReading: file, status)
         if status.byteCount == 0 { try checkIsEmpty() }
     }
 
@@ -63,7 +63,8 @@ struct OpenedFile: Sendable {
         guard bytes == nil else { return true }
         let now = try file.loadStatus()
         guard status.hasSameContent(as: now) else { return false }
-        (status, stamp) = (now, FileStamp(now))
+        status = now
+        stamp = FileStamp(beforeReading: file, now)
         return true
     }
 

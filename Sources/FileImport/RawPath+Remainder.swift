@@ -14,18 +14,27 @@ extension RawPath {
     }
 }
 
-extension AddInput.Tree {
-    /// For a pattern that matches nothing because it repeats the path of this directory, as a shell
-    /// completes it, the pattern that was probably meant.
-    package func correction(of pattern: RawPath) -> RawPath? {
-        let slash = UInt8(ascii: "/")
+extension AddInput {
+    /// For a pattern that matches nothing because it repeats the path of a source directory, as a
+    /// shell completes it, that directory and the pattern that was probably meant.
+    package func correction(of pattern: RawPath) -> (directory: RawPath, meant: RawPath)? {
+        for tree in trees {
+            guard let own = Self.directoryStatus(tree.argument.bytes),
+                let meant = pattern.remainder(after: own)
+            else { continue }
+            let repeated = [UInt8(ascii: "/")] + pattern.bytes.dropLast(meant.bytes.count)
+            let isAlsoInside = trees.contains {
+                let inner = Self.directoryStatus($0.argument.bytes + repeated)
+                return inner?.isSameFile(as: own) == false
+            }
+            if !isAlsoInside { return (tree.argument, meant) }
+        }
+        return nil
+    }
+
+    private static func directoryStatus(_ path: [UInt8]) -> FileStatus? {
         // The walk reports a source that cannot be examined.
-        guard let own = try? Directory.current.loadStatus(argument.bytes, followingLinks: true),
-            own.kind == .directory, let meant = pattern.remainder(after: own)
-        else { return nil }
-        let repeated = argument.bytes + [slash] + pattern.bytes.dropLast(meant.bytes.count)
-        let inner = try? Directory.current.loadStatus(repeated, followingLinks: true)
-        let isAlsoInside = inner != nil && inner?.inode != own.inode
-        return isAlsoInside ? nil : meant
+        let status = try? Directory.current.loadStatus(path, followingLinks: true)
+        return status?.kind == .directory ? status : nil
     }
 }

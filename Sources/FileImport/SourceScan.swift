@@ -27,10 +27,13 @@ package struct SourceScan {
         self.report = report
     }
 
-    /// - Throws: When any entry of any input is unreadable.
+    /// - Throws: When any entry of any input is unreadable, or an input has only links.
     package static func check(_ inputs: [AddInput], report: @escaping (String) -> Void) throws {
         var scan = SourceScan(report: report)
-        for input in inputs { try scan.walk(input) { _ in } }
+        for input in inputs {
+            try input.refuseIfOnlyOutwardLinks()
+            try scan.walk(input) { _ in }
+        }
         try scan.finish()
     }
 

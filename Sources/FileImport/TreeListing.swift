@@ -24,21 +24,29 @@ final class TreeListing {
     private let tree: AddInput.Tree
     private let input: AddInput
     private let lookup: EntryLookup
-    /// When the first directory was listed; `nil` before that.
-    private var startTime: timespec?
+    private let startTime: timespec
+    private let onChange: (_ location: String, FileStatus) throws -> Void
+    private var isStarted = false
     private var directories: [WalkedDirectory] = []
     private(set) var omissions = WalkOmissions()
 
-    init(_ tree: AddInput.Tree, of input: AddInput) {
+    /// - Parameter onChange: Receives each directory that an entry may have left since `startTime`
+    ///   without being listed.
+    init(
+        _ tree: AddInput.Tree, of input: AddInput, since startTime: timespec,
+        onChange: @escaping (_ location: String, FileStatus) throws -> Void
+    ) {
         self.tree = tree
         self.input = input
+        self.startTime = startTime
+        self.onChange = onChange
         lookup = EntryLookup(input)
     }
 
     /// After an error, the next call continues with the following entry.
     func next() throws -> Entry? {
-        if startTime == nil {
-            startTime = .now
+        if !isStarted {
+            isStarted = true
             return try start()
         }
         while let parent = directories.last {
@@ -100,11 +108,8 @@ final class TreeListing {
     }
 
     private func isStillListed(_ name: [UInt8], in parent: WalkedDirectory) throws -> Bool {
-        let (isListed, late) = try parent.relist(missing: name)
+        let isListed = try parent.relist(missing: name)
         if !isListed { omissions.vanishedPaths.append(parent.directory.location(of: name)) }
-        for other in late where lookup.exclusion(ofUnknown: other, at: parent.path) == nil {
-            omissions.latePaths.append(parent.directory.location(of: other))
-        }
         return isListed
     }
 
@@ -159,18 +164,16 @@ final class TreeListing {
         var shown: String { RawPath(bytes: path.joined).description }
         switch finding {
         case .file(let status):
-            // It may have taken the name of a file that was moved, as in a log rotation.
-            if let parent, !parent.isReportedAsChanged, isNew(status),
-                isNew(try parent.directory.file.loadStatus())
-            {
-                noteChange(of: parent)
-            }
+            try noteReplacement(by: status, in: parent)
             if input.preservesMode {
                 omissions.warnings.note(fileMode: status.permissions, at: shown)
             }
             return Entry(path: path, kind: .file, status: status, parent: parent, name: name)
         case .symlink(let status, let target):
-            if EntryWarnings.leavesTree(target, depth: path.components.count - 1) {
+            try noteReplacement(by: status, in: parent)
+            if !input.keepsOutwardLinks,
+                EntryWarnings.leavesTree(target, depth: path.components.count - 1)
+            {
                 omissions.warnings.outwardLinks.add(shown)
             }
             return Entry(
@@ -187,8 +190,8 @@ final class TreeListing {
             )
             if listing.directory.isOmittedSubvolume(listing.status) {
                 omissions.warnings.omittedSubvolumes.add(shown)
-            } else if parent != nil, isNew(listing.status) {
-                noteChange(of: entered)
+            } else if isNew(listing.status) {
+                try noteChange(of: entered, listing.status)
             }
             directories.append(entered)
             return Entry(path: path, kind: .directory, status: status, parent: parent, name: name)
@@ -197,12 +200,22 @@ final class TreeListing {
     }
 
     private func isNew(_ status: FileStatus) -> Bool {
-        startTime.map(status.hasChanged(since:)) ?? false
+        // A file system without fractions of a second counts in steps of up to 2 s.
+        let slack = status.changedNanoseconds == 0 ? 2 : 0
+        return status.hasChanged(
+            since: timespec(tv_sec: startTime.tv_sec - slack, tv_nsec: startTime.tv_nsec))
     }
 
-    private func noteChange(of directory: WalkedDirectory) {
+    /// A new entry may have taken the name of one that was moved, as in a log rotation.
+    private func noteReplacement(by status: FileStatus, in parent: WalkedDirectory?) throws {
+        guard let parent, !parent.isReportedAsChanged, isNew(status) else { return }
+        let current = try parent.directory.file.loadStatus()
+        if isNew(current) { try noteChange(of: parent, current) }
+    }
+
+    private func noteChange(of directory: WalkedDirectory, _ status: FileStatus) throws {
         directory.isReportedAsChanged = true
-        omissions.noteChangedDirectory(at: directory.directory.file.path)
+        try onChange(directory.directory.file.path, status)
     }
 
     private func rejectCycle(_ directory: Directory, _ status: FileStatus) throws {

@@ -51,7 +51,8 @@ package struct CachedFile: Sendable {
 ///
 /// Symlinks are entries unless the input's options or a trailing slash say to follow them. On a slow
 /// file system, the calls for the next entries overlap; results and errors keep their order.
-/// Memory: the names of the open directories, and the content of up to 32 small files.
+/// Memory: the names of the open directories, and the content of up to 32 small files, and a table
+/// of inodes that spills.
 package final class TreeWalk {
     private struct Upcoming {
         let listed: TreeListing.Entry
@@ -62,20 +63,30 @@ package final class TreeWalk {
     }
 
     private let listing: TreeListing
+    private let moves: MoveCheck
+    private let isLast: Bool
     private let latency: CallLatency
     private var upcoming: [Result<Upcoming, any Error>] = []
-    /// When `false`, a file is opened only if its status leaves doubt that it can be read.
+    /// When `false`, a file is opened only if its status leaves doubt that it can be read, and
+    /// moved entries are not searched for.
     package var readsFiles = true
     /// Called once for each file, in order, possibly some entries ahead of `next`. A file is not
     /// opened if the result is complete.
     package var recall: (ImportPath, FileStamp?) throws -> CachedFile = { _, _ in CachedFile() }
 
-    init(_ tree: AddInput.Tree, of input: AddInput) {
-        listing = TreeListing(tree, of: input)
+    /// - Parameter moves: Shared by the walks of the input. The last one completes it.
+    init(_ tree: AddInput.Tree, of input: AddInput, moves: MoveCheck, isLast: Bool) {
+        listing = moves.makeListing(of: tree)
+        self.moves = moves
+        self.isLast = isLast
         latency = CallLatency(isAlwaysSlow: input.alwaysOverlapsCalls)
     }
 
-    package var omissions: WalkOmissions { listing.omissions }
+    package var omissions: WalkOmissions {
+        var omissions = listing.omissions
+        if isLast { omissions.moved = moves.findings }
+        return omissions
+    }
 
     /// The threads that should read large files, if the file system is slow.
     var readers: WorkerPool? { latency.pool }
@@ -83,9 +94,32 @@ package final class TreeWalk {
     /// After an error, the next call continues with the following entry.
     package func next() throws -> WalkedEntry? {
         while true {
-            lookAhead()
+            if try advanceMoveCheck() { continue }
             guard !upcoming.isEmpty else { return nil }
-            if let entry = try complete(upcoming.removeFirst().get()) { return entry }
+            if let entry = try visit(upcoming.removeFirst().get()) { return entry }
+        }
+    }
+
+    /// Does a small part of the work that follows the last entry, for a caller that must not block.
+    ///
+    /// - Returns: `false` while entries remain, and once that work is done.
+    func advanceMoveCheck() throws -> Bool {
+        lookAhead()
+        guard upcoming.isEmpty, readsFiles else { return false }
+        if !listing.omissions.vanishedPaths.isEmpty { moves.noteDeparture() }
+        return try isLast && moves.advance()
+    }
+
+    private func visit(_ next: Upcoming) throws -> WalkedEntry? {
+        guard readsFiles else { return try complete(next) }
+        do {
+            guard let entry = try complete(next) else { return nil }
+            if !entry.status.isSameFile(as: next.listed.status) { moves.noteDeparture() }
+            try moves.noteVisit(entry.status)
+            return entry
+        } catch let unreadable as UnreadableEntry {
+            try moves.noteVisit(next.listed.status)
+            throw unreadable
         }
     }
 

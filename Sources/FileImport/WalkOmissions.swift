@@ -10,8 +10,10 @@ package struct WalkOmissions: Sendable {
         package let isKept: Bool
     }
 
-    /// Hidden entries, a directory counted as one.
+    /// Excluded entries whose names start with a dot. A directory counts as one.
     package var hiddenCount = 0
+    /// The first skipped file of each name in `formatFileNames`.
+    var formatPaths: [String: String] = [:]
     /// Sockets, FIFOs and devices.
     package var specialPaths: [String] = []
     /// Further ones, in an archive with too many to name.
@@ -20,29 +22,17 @@ package struct WalkOmissions: Sendable {
     package var failures: [Failure] = []
     /// Entries that were removed or renamed after their directory had been listed.
     package var vanishedPaths: [String] = []
-    /// Entries that a second listing showed when the walk could no longer visit them.
-    package var latePaths: [String] = []
-    /// The first directories that changed during the walk, before it had read them. An entry may
-    /// have moved from one of them to a directory that had been listed already.
-    package var changedDirectories: [String] = []
-    package var changedDirectoryCount = 0
+    /// Of the whole input, so only the last walk has them.
+    package var moved = MovedEntries()
     /// The client's own cache and state directories.
     package var clientPaths: [String] = []
-    /// For each name in `formatFileNames`, the first hidden entry that has it.
-    package var formatPaths: [String: String] = [:]
     package var warnings = EntryWarnings()
 
+    /// Whether the source has an entry that is not stored, although no option excludes it.
+    package var isPartial: Bool { !specialPaths.isEmpty || !failures.isEmpty || !moved.isEmpty }
+
     /// The metadata files of Zarr version 2, without which its chunks cannot be read.
-    static let formatFileNames: Set = [".zarray", ".zattrs", ".zgroup", ".zmetadata"]
-
-    private static let namedDirectoryLimit = 10
-
-    mutating func noteChangedDirectory(at location: String) {
-        changedDirectoryCount += 1
-        if changedDirectories.count < Self.namedDirectoryLimit {
-            changedDirectories.append(location)
-        }
-    }
+    private static let formatFileNames: Set = [".zarray", ".zattrs", ".zgroup", ".zmetadata"]
 
     mutating func noteHidden(_ name: [UInt8], at location: @autoclosure () -> String) {
         hiddenCount += 1

@@ -33,11 +33,11 @@ final class WalkedDirectory {
     }
 
     /// Lists the directory again, because one of its names was not found. The walk visits the new
-    /// names, such as that of a renamed entry.
+    /// names, such as that of a renamed entry, unless they come too late.
     ///
-    /// - Returns: Whether the name is still listed, and the new names that come too late to be visited.
-    func relist(missing name: [UInt8]) throws -> (isListed: Bool, late: [[UInt8]]) {
-        if relisted?.newest.contains(name) == false { return (false, []) }
+    /// - Returns: Whether the name is still listed.
+    func relist(missing name: [UInt8]) throws -> Bool {
+        if relisted?.newest.contains(name) == false { return false }
         var names: [[UInt8]] = []
         do {
             names = try directory.loadNames()
@@ -49,12 +49,10 @@ final class WalkedDirectory {
         let added = names.filter { all.insert($0).inserted }
         let newest = Set(names)
         relisted = (newest, all)
-        if added.isEmpty { return (newest.contains(name), []) }
-        additionCount += 1
-        guard !isFinished, additionCount <= Self.additionLimit else {
-            return (newest.contains(name), added)
+        if !added.isEmpty, !isFinished, additionCount < Self.additionLimit {
+            additionCount += 1
+            queue.insert(added)
         }
-        queue.insert(added)
-        return (newest.contains(name), [])
+        return newest.contains(name)
     }
 }

@@ -54,6 +54,16 @@ package final class Directory: Sendable {
         return FileStatus(status)
     }
 
+    /// When an entry was created; `nil` if the file system does not record that, or the entry is gone.
+    package func birthTime(of name: [UInt8], followingLinks: Bool) -> timespec? {
+        var time = timespec()
+        let flags = followingLinks ? 0 : AT_SYMLINK_NOFOLLOW
+        let result = DiskSeam.call(.lookUp, file.path) {
+            withPath(name) { cshims_birth_time(file.number, $0, flags, &time) }
+        }
+        return result == 0 ? time : nil
+    }
+
     /// Whether this is the empty directory that a Btrfs snapshot has in place of a nested subvolume.
     package func isOmittedSubvolume(_ status: FileStatus) -> Bool {
         status.inode == 2 && cshims_is_on_btrfs(file.number) != 0

@@ -91,6 +91,10 @@ struct DiskSeamTests {
             "CProcess/DispatchMonitor.c: if (found == NULL) found = (Open *)dlsym(RTLD_NEXT, \"open\");",
             "CProcess/DispatchMonitor.c: if ((flags & O_CREAT) != 0 || (flags & O_TMPFILE) == O_TMPFILE) {",
         ],
+        "writes back what another program has written to a source file": [
+            "CShims/CShims.c: return sync_file_range(descriptor, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);",
+            "PosixIO/FileDescriptor+Mappings.swift: return repeatingInterrupted { fdatasync(number) } == 0",
+        ],
         "only reads the mount table": [
             "ClusterCore/Local/StoragePool.swift: let mounts = try? FileHandle(forReadingAtPath: \"/proc/self/mounts\")?.readToEnd()"
         ],

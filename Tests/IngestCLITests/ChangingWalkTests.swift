@@ -1,6 +1,7 @@
 import Foundation
 import Importer
 import Multiformats
+import PosixIO
 import Testing
 
 @testable import FileImport
@@ -73,6 +74,7 @@ struct ChangingWalkTests {
             atPath: place.path + "/running", toPath: place.path + "/finished")
         #expect(rest(of: walk).suffix(2) == ["finished", "finished/result"])
         #expect(walk.omissions.vanishedPaths == [place.path + "/running"])
+        #expect(!walk.omissions.isPartial)
     }
 
     @Test(arguments: 1...7, ["a", "b", "c"])
@@ -86,26 +88,98 @@ struct ChangingWalkTests {
             atPath: directory + "/moved", toPath: "\(place.path)/\(target)/moved")
         let isWalked =
             rest(of: walk).contains { $0.hasSuffix("/moved") } || seen.contains(Array("moved".utf8))
-        #expect(
-            isWalked || walk.omissions.vanishedPaths == [directory + "/moved"]
-                || walk.omissions.changedDirectories.contains(directory))
+        #expect(walk.omissions.moved.missed.first == (isWalked ? [] : [place.path + "/a/moved"]))
+        #expect(walk.omissions.isPartial == !isWalked)
+    }
+
+    @Test(arguments: [false, true])
+    func aDirectoryThatMovesBehindTheWalkIsNamedOnce(overlaps: Bool) throws {
+        for number in 100..<300 { try place.write("m/\(number)", "x") }
+        for name in ["a/keep", "z/sub/1", "z/sub/2"] { try place.write(name, "x") }
+        // Lookups that run ahead would find the directory before it moves.
+        for number in 100..<300 { try place.write("z/\(number)", "x") }
+        let walk = try makeWalk(overlaps: overlaps)
+        for _ in 0..<5 { _ = try walk.next() }
+        try move("z/sub", to: "a/sub")
+        #expect(!rest(of: walk).contains("z/sub"))
+        #expect(walk.omissions.moved.missed.first == [place.path + "/a/sub"])
+    }
+
+    @Test func aFileThatReplacesOneBehindTheWalkIsNamed() throws {
+        for name in ["a/table", "b", "z/table"] { try place.write(name, name) }
+        let walk = try makeWalk(overlaps: false)
+        for _ in 0..<4 { _ = try walk.next() }
+        try move("z/table", to: "a/table")
+        #expect(rest(of: walk) == ["z"])
+        #expect(walk.omissions.moved.missed.first == [place.path + "/a/table"])
+    }
+
+    @Test func aFileThatMovesBetweenTwoArgumentsIsNamed() throws {
+        for name in ["a/keep", "z/table"] { try place.write(name, "x") }
+        let trees = try ["a", "z"].map {
+            try AddInput.tree(RawPath(bytes: "\(place.path)/\($0)".utf8))
+        }
+        let walks = AddInput(source: .trees(trees)).walks()
+        #expect(rest(of: walks[0]) == ["", "keep"])
+        try move("z/table", to: "a/table")
+        #expect(rest(of: walks[1]) == [""])
+        #expect(walks.flatMap(\.omissions.moved.missed.first) == [place.path + "/a/table"])
+    }
+
+    @Test func aFileThatEscapesTheSecondListingTooMakesTheWalkPartial() throws {
+        for name in ["a/keep", "m/keep", "z/table"] { try place.write(name, "x") }
+        let walk = try makeWalk(overlaps: false)
+        for _ in 0..<5 { _ = try walk.next() }
+        try move("z/table", to: "m/table")
+        #expect(try walk.next()?.kind == .directory)
+        for _ in 0..<3 { #expect(try walk.advanceMoveCheck()) }
+        awaitNextTick()
+        try move("m/table", to: "a/table")
+        #expect(rest(of: walk).isEmpty)
+        #expect(walk.omissions.moved.unsettled.first == [place.path + "/m"])
+        #expect(walk.omissions.isPartial)
+    }
+
+    @Test func removedFilesAndMovesOfWalkedOnesLeaveTheWalkComplete() throws {
+        for name in ["a/walked", "b", "c", "z/gone"] { try place.write(name, "x") }
+        let walk = try makeWalk(overlaps: false)
+        for _ in 0..<4 { _ = try walk.next() }
+        try move("a/walked", to: "a/renamed")
+        for name in ["c", "z/gone"] { #expect(unlink("\(place.path)/\(name)") == 0) }
+        #expect(rest(of: walk) == ["z"])
+        #expect(!walk.omissions.isPartial)
+    }
+
+    @Test func aFileThatIsCreatedBehindTheWalkIsLeftForTheNextUpload() throws {
+        for name in ["a/keep", "b", "z/keep"] { try place.write(name, "x") }
+        let walk = try makeWalk(overlaps: false)
+        for _ in 0..<4 { _ = try walk.next() }
+        awaitNextTick()
+        for name in ["a/new", "z/new"] { try place.write(name, "x") }
+        #expect(rest(of: walk) == ["z", "z/keep", "z/new"])
+        let birth = try Directory(place.path).birthTime(of: Array("b".utf8), followingLinks: false)
+        // Without birth times, a new file cannot be told from a moved one.
+        #expect(walk.omissions.isPartial == (birth == nil))
     }
 
     @Test func aRotationInTheCurrentDirectoryIsReported() throws {
         for name in ["a", "log"] { try place.write(name, "x") }
         let walk = try makeWalk(overlaps: false)
         _ = try walk.next()
-        awaitNextTick()
-        try FileManager.default.moveItem(atPath: place.path + "/log", toPath: place.path + "/log.1")
+        try move("log", to: "log.1")
         try place.write("log", "")
         #expect(rest(of: walk) == ["a", "log"])
-        #expect(walk.omissions.changedDirectories == [place.path])
+        #expect(walk.omissions.moved.missed.first == [place.path + "/log.1"])
+    }
+
+    private func move(_ name: String, to other: String) throws {
+        try FileSystem.rename("\(place.path)/\(name)", to: "\(place.path)/\(other)")
     }
 
     /// File times come from a clock that lags by up to one tick.
     private func awaitNextTick() {
-        let now = timespec.now
-        var coarse = timespec()
+        var (now, coarse) = (timespec(), timespec())
+        clock_gettime(CLOCK_REALTIME, &now)
         while (coarse.tv_sec, coarse.tv_nsec) <= (now.tv_sec, now.tv_nsec) {
             clock_gettime(CLOCK_REALTIME_COARSE, &coarse)
         }

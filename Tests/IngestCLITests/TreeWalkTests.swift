@@ -18,7 +18,7 @@ struct TreeWalkTests {
         let tree = AddInput.Tree(argument: RawArgument(argument: path), name: Array("top".utf8))
         var input = AddInput(source: .trees([tree]))
         (input.followsArguments, input.rules, input.includesHidden) = (follows, rules, hidden)
-        let walk = TreeWalk(tree, of: input)
+        let walk = input.walks()[0]
         var paths: [String] = []
         while let entry = try walk.next() {
             paths.append("\(String(decoding: entry.path.joined, as: UTF8.self)) \(entry.kind)")
@@ -76,6 +76,7 @@ struct TreeWalkTests {
         var scan = SourceScan { errors.append($0) }
         var input = AddInput(source: .trees([tree]))
         input.followsSymlinks = true
+        input.includesHidden = false
         try scan.walk(input) { entry in
             if entry.kind == .file {
                 files.append(String(decoding: entry.path.joined, as: UTF8.self))
@@ -118,7 +119,6 @@ struct TreeWalkTests {
     @Test func theClientsOwnFilesDoNotChangeAWalk() throws {
         let place = try TemporaryDirectory()
         var input = try FileTree(place.path).makeInput()
-        input.includesHidden = true
         input.clientDirectories = [place.path + "/.cache/ingest-cli"]
         func names() throws -> [String] {
             let walk = input.walks()[0]

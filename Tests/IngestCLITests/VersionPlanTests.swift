@@ -132,7 +132,10 @@ struct VersionPlanTests {
     @Test func theLibraryComputesTheRootOfKubo() async throws {
         let place = try TemporaryDirectory()
         try place.write(".hidden", "x")
-        let root = try await FileTree(place.path, profile: .unixfsV0_2015).computeRoot()
+        var tree = FileTree(place.path, profile: .unixfsV0_2015)
+        #expect(try await tree.computeRoot().skippedHiddenCount == 0)
+        tree.includesHidden = false
+        let root = try await tree.computeRoot()
         #expect("\(root.cid)" == "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn")
         #expect(root.skippedHiddenCount == place.names.count)
     }

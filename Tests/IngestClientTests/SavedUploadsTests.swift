@@ -12,8 +12,8 @@ struct SavedUploadsTests {
                 #"{"bodyByteCount":5,"fingerprints":[0,6],"seed":[1,18446744073709551615],"upload":"u"}"#
             ),
             (
-                .group(leader: "u", batch: "b"),
-                #"{"batch":"b","bodyByteCount":0,"fingerprints":[],"isGroup":true,"seed":[],"upload":"u"}"#
+                .group(leader: "u"),
+                #"{"bodyByteCount":0,"fingerprints":[],"isGroup":true,"seed":[],"upload":"u"}"#
             ),
             (
                 .refusal(upload: "u", fingerprint: 7),

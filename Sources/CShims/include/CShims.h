@@ -12,6 +12,22 @@ int cshims_o_tmpfile(void);
 /// Like fstatat(2), but a network file system asks its server instead of its attribute cache.
 int cshims_fresh_status(int directory, const char *path, struct stat *status, int flags);
 
+/// When an entry was created. 0, or -1 if that is unknown. `flags` are those of fstatat(2).
+int cshims_birth_time(int directory, const char *path, int flags, struct timespec *time);
+
+/// The pages of a file are written back to its storage.
+#define CSHIMS_PAGES_WRITTEN_BACK 0
+/// They belong to the file of another file system, as in OverlayFS.
+#define CSHIMS_PAGES_BELOW 1
+/// They are never written back, as in tmpfs.
+#define CSHIMS_PAGES_IN_MEMORY 2
+
+/// One of the values above for the file system of a descriptor, or -1.
+int cshims_page_cache_kind(int descriptor);
+
+/// Starts to write all dirty pages of a file, and waits for neither them nor the journal. 0, or -1.
+int cshims_start_write_back(int descriptor);
+
 /// Whether a descriptor belongs to a Btrfs file system.
 int cshims_is_on_btrfs(int descriptor);
 

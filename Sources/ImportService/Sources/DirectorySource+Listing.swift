@@ -35,7 +35,7 @@ extension DirectorySource {
     private static let sliceCount = 16
 
     func list(_ emit: (ListedItem) throws -> Void) async throws {
-        let start = timespec.now
+        let start = FileClock.now
         let root = try await run { [self] in try examineRoot() }
         if case .failure(_, let reason, _) = root { throw SourceFault(.permanent, reason) }
         // A stack, so that few directories are open at a time.

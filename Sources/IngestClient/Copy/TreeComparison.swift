@@ -91,8 +91,8 @@ struct TreeComparison: Sendable {
             traversal.selection.noteSelected(entry.path, isDirectory: false)
             return streams.meter.skip(Int(clamping: link.tsize))
         }
-        let stamp = FileStamp(local)
-        let (item, isEqual) = try await inspect(entry, local, in: parent.directory)
+        var stamp = FileStamp(local)
+        let (item, isEqual) = try await inspect(entry, local, in: parent.directory, stamp: &stamp)
         guard traversal.selection.take(entry, isDirectory: item?.node.isDirectory == true) else {
             return
         }
@@ -127,10 +127,12 @@ struct TreeComparison: Sendable {
 
     /// Finds the stored type, and whether a file or symlink has the stored content.
     ///
+    /// - Parameter stamp: Cleared if it would not show the next change of the file.
     /// - Returns: No item for a file that differs or is not selected, if its first block is content.
-    private func inspect(_ entry: TreeTraversal.Entry, _ local: FileStatus, in parent: Directory)
-        async throws -> (item: UnixFSItem?, isEqual: Bool)
-    {
+    private func inspect(
+        _ entry: TreeTraversal.Entry, _ local: FileStatus, in parent: Directory,
+        stamp: inout FileStamp?
+    ) async throws -> (item: UnixFSItem?, isEqual: Bool) {
         let link = entry.link
         guard entry.choice.takesFile else { return (try await traversal.directory(entry), false) }
         guard local.kind == .file else {
@@ -140,6 +142,7 @@ struct TreeComparison: Sendable {
             return (item, isEqual)
         }
         let copy = try await streams.openCopy(entry.name, local, in: parent)
+        if try await !streams.onDisk({ copy.file.exposeMappedWrites(local) }) { stamp = nil }
         if let item = try await copy.soleBlock(link) { return (item, true) }
         guard link.cid.codec == .dagPB else { return (nil, false) }
         if let leaf = await streams.describeLeaf(link),

@@ -41,18 +41,19 @@ public struct IngestService: Sendable {
     public func uploadVersion(_ tree: FileTree, options: UploadOptions) async throws -> UploadResult
     {
         try await withClient { client in
-            let (input, parameters) = (try tree.makeInput(), try options.parameters(for: tree))
-            let identity =
-                try [client.addressList, QueryString.encode(parameters.queryItems)]
-                + tree.identity(input)
+            var input = try tree.makeInput()
+            let requested = try options.parameters(for: tree)
             var context = try UploadContext(
                 client, retryDuration: options.retryDuration, notify: onNotice)
             (context.base, context.rehashes) = (options.base, options.rehashes)
-            let target = try await context.targetDataset(of: parameters.pin)
+            let target = try await context.targetDataset(of: requested.pin)
+            let parameters = try target.completing(requested, hasProfile: tree.chosenProfile != nil)
             if let warning = target.cidOptionsWarning(for: parameters) { onNotice(warning) }
-            let upload = SourceUpload(
-                input, target.completing(parameters), identity: identity,
-                in: context)
+            input.readAttributes(for: parameters.overrides)
+            let identity =
+                try [client.addressList, QueryString.encode(requested.queryItems)]
+                + tree.identity(input) + parameters.inheritedIdentity(after: requested)
+            let upload = SourceUpload(input, parameters, identity: identity, in: context)
             let outcome = try await upload.run()
             return UploadResult(
                 root: ImportedTree(outcome.root, outcome.omissions),

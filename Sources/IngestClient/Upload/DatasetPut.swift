@@ -60,8 +60,7 @@ package struct DatasetPut: Sendable {
         }
         var parameters = try Self.parameters(options, location, draft, target, defaultProfile)
         var (input, context) = (input, context)
-        input.preservesMode = parameters.overrides.preserveMode ?? false
-        input.preservesMtime = parameters.overrides.preserveMtime ?? false
+        input.readAttributes(for: parameters.overrides)
         if context.base == .newestVersion, !isArchive,
             try await !Self.basePaysOff(for: input, at: location, target, context)
         {

@@ -11,7 +11,6 @@ enum SavedUpload: Equatable {
         var fingerprints: [UInt64]
         /// Set for a partial CAR.
         var base: Base?
-        var batch: String?
         /// The upload that this one continues.
         var predecessor: String?
     }
@@ -34,19 +33,10 @@ enum SavedUpload: Equatable {
 
     case body(Body)
     /// A group of streams, which has no offsets.
-    case group(leader: String, batch: String?)
+    case group(leader: String)
     /// An upload that was refused for its size, with a hash of its command.
     case refusal(upload: String, fingerprint: UInt64)
     case mirror(Mirror)
-
-    /// See `UploadBatch`.
-    var batch: String? {
-        switch self {
-        case .body(let body): body.batch
-        case .group(_, let batch): batch
-        case .refusal, .mirror: nil
-        }
-    }
 }
 
 extension SavedUpload.Base {
@@ -63,7 +53,6 @@ extension SavedUpload: Codable {
         var bodyByteCount: UInt64 = 0
         var fingerprints: [UInt64] = []
         var base: Base?
-        var batch: String?
         var predecessor: String?
         var isGroup: Bool?
     }
@@ -71,7 +60,7 @@ extension SavedUpload: Codable {
     init(from decoder: any Decoder) throws {
         let saved = try Fields(from: decoder)
         if saved.isGroup == true {
-            self = .group(leader: saved.upload, batch: saved.batch)
+            self = .group(leader: saved.upload)
         } else if saved.seed.count != 2 {
             self = .refusal(upload: saved.upload, fingerprint: saved.fingerprints.first ?? 0)
         } else if saved.bodyByteCount == 0 {
@@ -84,7 +73,7 @@ extension SavedUpload: Codable {
             self = .body(
                 Body(
                     upload: saved.upload, seed: saved.seed, byteCount: saved.bodyByteCount,
-                    fingerprints: saved.fingerprints, base: saved.base, batch: saved.batch,
+                    fingerprints: saved.fingerprints, base: saved.base,
                     predecessor: saved.predecessor))
         }
     }
@@ -96,9 +85,9 @@ extension SavedUpload: Codable {
         case .body(let body):
             Fields(
                 upload: body.upload, seed: body.seed, bodyByteCount: body.byteCount,
-                fingerprints: body.fingerprints, base: body.base, batch: body.batch,
+                fingerprints: body.fingerprints, base: body.base,
                 predecessor: body.predecessor)
-        case .group(let leader, let batch): Fields(upload: leader, batch: batch, isGroup: true)
+        case .group(let leader): Fields(upload: leader, isGroup: true)
         case .refusal(let upload, let fingerprint):
             Fields(upload: upload, fingerprints: [fingerprint])
         case .mirror(let copy):

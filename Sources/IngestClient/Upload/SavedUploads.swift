@@ -15,7 +15,6 @@ final class SavedUploads: Sendable {
     private var blocksPath: String { directory + "/base-blocks" }
     private var inheritedPath: String { directory + "/inherited-blocks" }
     private var originPath: String { directory + "/origin" }
-    private var batchPath: String { directory + "/batch" }
     var sectionsPath: String { directory + "/sections" }
 
     /// - Parameter words: What makes two adds the same.
@@ -39,14 +38,6 @@ final class SavedUploads: Sendable {
     static func exists(_ words: [String]) -> Bool {
         // An upload that needs the state directory reports why it is unusable.
         (try? FileSystem.loadStatus(directory(for: words) + "/upload.json")) != nil
-    }
-
-    /// The batch of the upload that an earlier process left, without locking or creating anything.
-    static func batch(_ words: [String]) -> String? {
-        // What cannot be read here cannot be resumed either.
-        let bytes = try? FileSystem.loadFile(
-            directory(for: words) + "/upload.json", byteLimit: fileByteLimit)
-        return bytes.flatMap { try? JSONBody.decode(SavedUpload.self, from: $0) }?.batch
     }
 
     /// Takes over the state that an earlier process left for the same source under another address,
@@ -126,25 +117,11 @@ final class SavedUploads: Sendable {
         try FileSystem.saveFile(path, try JSONBody.encode(upload), permissions: 0o600)
     }
 
-    /// The ID of an `UploadBatch`, which has a directory of its own.
-    ///
-    /// - Parameter new: Saved and returned if there is none yet.
-    func batch(orSaving new: String) throws -> String {
-        guard try FileSystem.loadStatus(batchPath) == nil else {
-            return String(
-                decoding: try FileSystem.loadFile(batchPath, byteLimit: Self.fileByteLimit),
-                as: UTF8.self)
-        }
-        try FileSystem.saveFile(batchPath, Array(new.utf8), permissions: 0o600)
-        return new
-    }
-
     /// Forgets the upload and keeps the lock.
     func clear() throws {
         try FileSystem.removeFile(path)
         for list in [blocksPath, inheritedPath, originPath] { try FileSystem.removeFile(list) }
         try FileSystem.removeFile(sectionsPath)
-        try FileSystem.removeFile(batchPath)
     }
 
     /// There is nothing to go on with any more.

@@ -13,7 +13,7 @@ extension SourceUpload {
     mutating func resumeSavedUpload() async throws -> Outcome? {
         guard context.isResumable, input.stream == nil else { return nil }
         switch try current.load() {
-        case .group(let leader, _):
+        case .group(let leader):
             try await adoptSaved(leader, hasOtherWriters: true)
             try await findPredecessor(isRerun: true)
             guard predecessor == nil else { return nil }

@@ -127,7 +127,7 @@ extension SourceUpload {
         guard let byteCount = work.body.byteCount else { return id }
         let saved = SavedUpload.Body(
             upload: id, seed: work.seed, byteCount: byteCount, fingerprints: fingerprints,
-            base: plan.map { SavedUpload.Base($0.base) }, batch: parameters.pin.version.batch,
+            base: plan.map { SavedUpload.Base($0.base) },
             predecessor: predecessor?.upload)
         try current.save(.body(saved), base: plan?.base, inherited: predecessor?.blocks)
         return id

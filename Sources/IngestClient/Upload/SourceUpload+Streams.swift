@@ -118,7 +118,7 @@ extension SourceUpload {
                 &retries)
         }
         current.adopt(leader, hasOtherWriters: true)
-        try current.save(.group(leader: leader, batch: parameters.pin.version.batch))
+        try current.save(.group(leader: leader))
         return leader
     }
 }

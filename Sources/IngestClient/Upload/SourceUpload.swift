@@ -83,6 +83,7 @@ package struct SourceUpload: Sendable {
 
     /// Uploads the source and reports all entries except the root.
     package func run() async throws -> Outcome {
+        try input.refuseIfOnlyOutwardLinks()
         input.createClientDirectories()
         try await replaceRefusedUpload()
         try await context.adoptSavedUpload(identity)
@@ -137,8 +138,8 @@ package struct SourceUpload: Sendable {
         let manifest = try makeManifest()
         guard context.isResumable else { return .singleAttempt(manifest) }
         guard let manifest else { return .buffered }
-        // The next process must recognize a conditional upload too, unless it can by its batch.
-        let needsState = isConditional && parameters.pin.version.batch == nil || predecessor != nil
+        // The next process must recognize a conditional upload too.
+        let needsState = isConditional || predecessor != nil
         return needsState || manifest.bodyByteCount >= Self.resumableByteCount
             ? .resumable(manifest) : .small(manifest)
     }

@@ -12,13 +12,16 @@ package struct TargetDataset: Sendable {
         self.entry = entry
     }
 
-    /// Binds an upload to the dataset, and adds the CID options, which the service cannot derive from
-    /// a partial CAR.
-    package func completing(_ parameters: AddParameters) -> AddParameters {
-        var completed = parameters
+    /// Binds an upload to the dataset, and completes its CID options with the dataset's. It also
+    /// states them, because the service cannot derive them from a partial CAR.
+    ///
+    /// - Parameter hasProfile: The user has chosen a profile, so nothing is inherited.
+    package func completing(_ parameters: AddParameters, hasProfile: Bool) throws -> AddParameters {
+        var completed = try parameters.inheritingCIDOptions(
+            hasProfile ? nil : entry?.latest?.cidOptions)
         completed.terms.dataset = entry?.id
         if hasNumberedVersions, parameters.format != .car {
-            completed.pin.version.cidOptions = parameters.cidOptions
+            completed.pin.version.cidOptions = completed.cidOptions
         }
         return completed
     }
@@ -31,6 +34,13 @@ package struct TargetDataset: Sendable {
         return
             "the CID options (\(parameters.cidOptions)) differ from those of \(previous.pin.name)@"
             + "\(previous.version) (\(options)), so unchanged files may be stored again"
+    }
+}
+
+extension AddParameters {
+    /// Keeps a rerun from resuming an upload that has inherited other CID options.
+    package func inheritedIdentity(after requested: AddParameters) -> [String] {
+        cidOptions == requested.cidOptions ? [] : [cidOptions]
     }
 }
 

@@ -13,17 +13,18 @@ struct AddCommand: AsyncParsableCommand {
         commandName: "add",
         abstract: "Upload files and directories.",
         discussion: """
-            Each path is a separate upload with its own root, unless -w wraps all paths in one \
-            directory. If any file is unreadable, all such files are listed and nothing is sent. \
-            CAR files with the same first root, or without one, are uploaded together.
+            With --name or -w, several paths are wrapped in one directory. Otherwise each is a \
+            separate upload with its own root. If any file is unreadable, all such files are listed \
+            and nothing is sent. CAR files with the same first root, or without one, are uploaded \
+            together.
 
-            Symlinks are stored as symlinks, except with --dereference-symlinks, \
-            --dereference-args or a trailing slash on an argument. Entries whose names start with \
-            a dot are skipped unless --hidden is set. Sockets, FIFOs and devices inside a directory \
-            are skipped with a warning and exit code 3.
+            Dotfiles are included. Symlinks are stored as symlinks, except with \
+            --dereference-symlinks, --dereference-args or a trailing slash on an argument. The exit \
+            code is 3 if an entry is missing: a socket, FIFO or device inside a directory, or an \
+            entry that moved while the source was read.
 
-            With --format tar or zip, the root is that of the unpacked archive, including its hidden \
-            entries. Nothing is unpacked to disk.
+            With --format tar or zip, the root is that of the unpacked archive, including its \
+            dotfiles. Nothing is unpacked to disk.
 
             The client also computes the root and fails if the service's root differs. Rerun an \
             interrupted command to resume it (not possible for standard input and pipes). What is \
@@ -32,9 +33,10 @@ struct AddCommand: AsyncParsableCommand {
             Files that change during the upload are read again. One that keeps changing fails the \
             upload with exit code 6, unless --keep-going is set.
 
-            With --name, each root becomes a numbered version of that dataset, unless it already is \
+            With --name, the root becomes a numbered version of that dataset, unless it already is \
             the newest one. Omitted pin options follow the dataset's policy, except that a version \
-            is permanent without --expire-in.
+            is permanent without --expire-in. Without --profile, omitted CID options are those of \
+            the newest version.
 
             With a base, only the blocks that it lacks are sent and stored, and the root is that of \
             a full upload. With --name, the default base is the newest version of that name.
@@ -67,8 +69,8 @@ struct AddCommand: AsyncParsableCommand {
     @Option(
         name: .shortAndLong,
         help: ArgumentHelp(
-            "Number of paths to upload concurrently. Output may be interleaved; -Q prints the "
-                + "roots in argument order."))
+            "Number of separate uploads to run concurrently. Output may be interleaved; -Q prints "
+                + "the roots in argument order."))
     var jobs = 1
 
     @Flag(
@@ -107,7 +109,7 @@ struct AddCommand: AsyncParsableCommand {
     func run() async throws {
         let parameters = try addParameters()
         let rules = try sourceFlags.loadRules()
-        let inputs = try makeInputs(ignoring: rules)
+        let inputs = try makeInputs(ignoring: rules, parameters)
         defer { inputs.first?.stream?.terminateCommand() }
         // A single upload checks its own files while it measures them.
         if dryRun || inputs.count > 1 && !onlyHash {
@@ -121,12 +123,14 @@ struct AddCommand: AsyncParsableCommand {
                 try await service.withClient { client in
                     var context = try makeContext(client, bar)
                     context.onEntry = { _ in }
-                    let target = try await targetDataset(for: inputs, parameters, context)
+                    let (target, completed) = try await targetDataset(
+                        for: inputs, parameters, context)
                     let plan = DryRun(
-                        parameters: parameters, client: client, context: context,
+                        parameters: completed, client: client, context: context,
                         policy: target.entry?.policy,
                         isJSON: service.isJSON, isSummary: style.isSummary)
-                    return try await plan.run(inputs, bar: bar, SourceFlags.report)
+                    return try await plan.run(
+                        inputs.map { $0.reading(completed) }, bar: bar, SourceFlags.report)
                 }
             } else {
                 try await service.withClient { client in
@@ -142,7 +146,7 @@ struct AddCommand: AsyncParsableCommand {
         var items = try importFlags.queryItems() + pinFlags.queryItems()
         if format == .car { items = try pinFlags.queryItems() }
         items.append(QueryItem(name: "format", value: sourceFlags.uploadFormat))
-        if wrapWithDirectory {
+        if isWrapped {
             items.append(QueryItem(name: "wrap-with-directory", value: "true"))
         }
         var now = timespec()
@@ -150,14 +154,29 @@ struct AddCommand: AsyncParsableCommand {
         return try AddParameters(parsing: items, now: WallTime(seconds: Int64(now.tv_sec)))
     }
 
-    private func makeInputs(ignoring rules: TypedFile?) throws -> [AddInput] {
-        try sourceFlags.makeInputs(paths, ignoring: rules, areJoined: wrapWithDirectory).map {
-            var input = $0
-            input.preservesMode = importFlags.preserveMode
-            input.preservesMtime = importFlags.preserveMtime
+    private func makeInputs(ignoring rules: TypedFile?, _ parameters: AddParameters) throws
+        -> [AddInput]
+    {
+        let inputs = try sourceFlags.makeInputs(paths, ignoring: rules, areJoined: isWrapped)
+        guard inputs.count == 1 || !isNamed else {
+            throw CommandOutcome(
+                .local,
+                "a version has one root, but these files have \(inputs.count); merge them with "
+                    + "ingest-cli put --draft, or run one add for each version")
+        }
+        return inputs.map {
+            var input = $0.reading(parameters)
             input.readsLargeFilesSerially = transferFlags.streams == 1
             return input
         }
+    }
+
+    private var isNamed: Bool { pinFlags.name?.isEmpty == false }
+
+    /// A version has one root, so it holds several paths in a directory.
+    private var isWrapped: Bool {
+        wrapWithDirectory
+            || isNamed && paths.count > 1 && format == .unixfs && !sourceFlags.stdinFromCommand
     }
 
     private var format: SourceFlags.Format { sourceFlags.format }
@@ -197,24 +216,18 @@ struct AddCommand: AsyncParsableCommand {
     ) async throws -> Bool {
         var context = try makeContext(client, bar)
         context.jobCount = min(jobs, inputs.count)
-        let target = try await targetDataset(for: inputs, parameters, context)
-        let (uploads, batch) = try await makeUploads(
-            inputs, ignoring: rules,
-            target.completing(parameters), target, context)
+        let (target, completed) = try await targetDataset(for: inputs, parameters, context)
+        let inherited = completed.inheritedIdentity(after: parameters)
+        let uploads = try inputs.map {
+            let identity = try identity(of: $0, ignoring: rules, inherited: inherited, client)
+            return SourceUpload($0.reading(completed), completed, identity: identity, in: context)
+        }
         let queue = UploadQueue(
-            uploads: uploads, jobs: jobs, isConditional: pinFlags.ifVersion != nil, style: style,
-            client: client,
+            uploads: uploads, jobs: jobs, style: style, client: client,
             datasetWarnings: DatasetWarnings(
                 client: client, name: parameters.pin.name, entry: target.entry))
-        let isPartial: Bool
-        do {
-            isPartial = try await queue.run(SourceFlags.report)
-        } catch let error as ClientError where error.errorCode == .versionConflict {
-            batch?.forget(notify: Console.notify)
-            throw error
-        }
-        batch?.forget(notify: Console.notify)
-        if format != .car, style == .full { reportProfile(parameters) }
+        let isPartial = try await queue.run(SourceFlags.report)
+        if format != .car, style == .full { reportProfile(completed) }
         if style.isSummary, parameters.pin.name.isEmpty {
             try Console.shared.printLine(
                 "no dataset was named (--name), so find it with: ingest-cli pin ls")
@@ -222,46 +235,24 @@ struct AddCommand: AsyncParsableCommand {
         return isPartial
     }
 
+    /// - Returns: Also the parameters with what they inherit from the dataset.
     private func targetDataset(
         for inputs: [AddInput], _ parameters: AddParameters, _ context: UploadContext
-    ) async throws -> TargetDataset {
+    ) async throws -> (TargetDataset, AddParameters) {
         do {
             let target = try await context.targetDataset(of: parameters.pin)
-            if let warning = target.cidOptionsWarning(for: parameters) {
+            let completed = try target.completing(
+                parameters, hasProfile: importFlags.profile != nil)
+            if let warning = target.cidOptionsWarning(for: completed) {
                 Console.shared.warn(warning)
             }
             try await ReplacementWarning.show(
                 for: inputs, parameters, replacing: target.entry, context.client)
-            return target
+            return (target, completed)
         } catch ClientError.unreachable where dryRun {
             // The plan reports what it omits without a service.
-            return TargetDataset()
+            return (TargetDataset(), parameters)
         }
-    }
-
-    private func makeUploads(
-        _ inputs: [AddInput], ignoring rules: TypedFile?, _ parameters: AddParameters,
-        _ target: TargetDataset, _ context: UploadContext
-    ) async throws -> ([SourceUpload], UploadBatch?) {
-        var identities = try inputs.map { try identity(of: $0, ignoring: rules, context.client) }
-        guard inputs.count > 1, target.hasNumberedVersions else {
-            let uploads = zip(inputs, identities).map {
-                SourceUpload($0, parameters, identity: $1, in: context)
-            }
-            return (uploads, nil)
-        }
-        // An upload that was opened outside the batch must not be resumed as a part of it.
-        identities = identities.map { $0.isEmpty ? [] : $0 + ["batch of \(inputs.count)"] }
-        for identity in identities { try await context.adoptSavedUpload(identity) }
-        let batch = try UploadBatch(
-            resuming: identities, after: target.entry?.latest,
-            isConditional: pinFlags.ifVersion != nil && context.isResumable, notify: Console.notify)
-        let uploads = inputs.indices.map {
-            SourceUpload(
-                inputs[$0], batch.parameters(parameters, ofUpload: $0), identity: identities[$0],
-                in: context)
-        }
-        return (uploads, batch)
     }
 
     private func makeContext(_ client: ServiceClient, _ bar: ProgressBar) throws -> UploadContext {
@@ -274,12 +265,12 @@ struct AddCommand: AsyncParsableCommand {
 
     /// Adds with the same words are the same: where, what and how.
     private func identity(
-        of input: AddInput, ignoring rules: TypedFile?, _ client: ServiceClient
+        of input: AddInput, ignoring rules: TypedFile?, inherited: [String], _ client: ServiceClient
     ) throws -> [String] {
         guard case .trees = input.source else { return [] }
         let query = QueryString.encode(try importFlags.queryItems() + pinFlags.queryItems())
         return try [client.addressList, query]
-            + sourceFlags.identity(of: input, ignoring: rules, isWrapped: wrapWithDirectory)
+            + sourceFlags.identity(of: input, ignoring: rules, isWrapped: isWrapped) + inherited
     }
 
     // MARK: Reporting
@@ -287,5 +278,13 @@ struct AddCommand: AsyncParsableCommand {
     private func reportProfile(_ parameters: AddParameters) {
         if quiet || quieter || service.isJSON { return }
         Console.shared.printError("profile \(parameters.profile.rawValue)")
+    }
+}
+
+extension AddInput {
+    fileprivate func reading(_ parameters: AddParameters) -> AddInput {
+        var input = self
+        input.readAttributes(for: parameters.overrides)
+        return input
     }
 }

@@ -8,24 +8,14 @@ struct DatasetWarnings {
     /// The dataset before the add.
     let entry: CatalogEntry?
 
-    /// The versions are already committed, so a failed check does not fail the command.
-    func show(for added: [AddedVersion]) async {
-        guard let newest = added.map(\.version).max() else { return }
-        if added.count > 1 {
-            Console.notify(
-                "each path is a version, and '\(name)' means only \(name)@\(newest); "
-                    + "use -w to store several paths as one version")
-        }
+    /// The version is already committed, so a failed check does not fail the command.
+    func show(for added: AddedVersion) async {
         DraftNotice.warnWriter(entry?.drafts, of: name)
-        guard let previous = entry?.latest else { return }
+        guard let previous = entry?.latest, added.created else { return }
         do {
-            for version in added where version.created {
-                let stored = try await client.catalogVersion(
-                    "\(version.version)", of: DatasetAddress(version.name))
-                if let text = Self.message(for: stored, after: previous) {
-                    Console.shared.warn(text)
-                }
-            }
+            let stored = try await client.catalogVersion(
+                "\(added.version)", of: DatasetAddress(added.name))
+            if let text = Self.message(for: stored, after: previous) { Console.shared.warn(text) }
         } catch {
             let cause = (error as? ClientError)?.cause ?? "interrupted"
             Console.shared.warn("the data is stored, but the check of its files failed: \(cause)")

@@ -57,11 +57,11 @@ struct ImportFlags: ParsableArguments {
     @Flag(inversion: .prefixedNo, help: "Include empty directories.")
     var emptyDirs: Bool?
 
-    @Flag(help: "Store the permissions of files and directories.")
-    var preserveMode = false
+    @Flag(inversion: .prefixedNo, help: "Store the permissions of files and directories.")
+    var preserveMode: Bool?
 
-    @Flag(help: "Store modification times.")
-    var preserveMtime = false
+    @Flag(inversion: .prefixedNo, help: "Store modification times.")
+    var preserveMtime: Bool?
 
     @Option(help: "Permissions to store for every entry, in octal, e.g. 0644.")
     var mode: String?
@@ -94,8 +94,8 @@ struct ImportFlags: ParsableArguments {
             ("hamt-directory-size-threshold", threshold),
             ("hamt-directory-size-estimation", hamtDirectorySizeEstimation),
             ("empty-dirs", emptyDirs.map(String.init)),
-            ("preserve-mode", preserveMode ? "true" : nil),
-            ("preserve-mtime", preserveMtime ? "true" : nil),
+            ("preserve-mode", preserveMode.map(String.init)),
+            ("preserve-mtime", preserveMtime.map(String.init)),
             // Without a leading zero, Kubo and the service read a decimal number.
             ("mode", mode.map { "0" + $0 }),
             ("mtime", mtime.map(String.init)),

@@ -13,8 +13,13 @@ struct SourceFlags: ParsableArguments {
         name: .shortAndLong, help: "Accepted for compatibility. Directories are always recursive.")
     var recursive = false
 
-    @Flag(name: [.customShort("H"), .long], help: "Include entries whose names start with a dot.")
+    @Flag(
+        name: [.customShort("H"), .long],
+        help: "Accepted for compatibility. Dotfiles are included by default.")
     var hidden = false
+
+    @Flag(help: "Skip entries whose names start with a dot.")
+    var noHidden = false
 
     @Option(
         name: [.long, .customLong("exclude")], parsing: .singleValue,
@@ -27,8 +32,13 @@ struct SourceFlags: ParsableArguments {
     @Flag(help: "Follow symlinks that are given as arguments.")
     var dereferenceArgs = false
 
-    @Flag(help: "Follow all symlinks and store their targets. Broken links and cycles are errors.")
-    var dereferenceSymlinks = false
+    @Flag(
+        inversion: .prefixedNo,
+        help: ArgumentHelp(
+            "Follow all symlinks and store their targets; broken links and cycles are errors. "
+                + "Default: store the links, unless the source has no files but those behind them.")
+    )
+    var dereferenceSymlinks: Bool?
 
     @Option(help: "File name for data read from standard input or a pipe.")
     var stdinName: RawArgument?
@@ -109,7 +119,12 @@ struct SourceFlags: ParsableArguments {
             }
             try ArchiveOptions.check(nameEncoding: nameEncoding)
         }
-        if archive != nil, dereferenceSymlinks {
+        if hidden, noHidden { throw ValidationError("--hidden and --no-hidden cannot be combined") }
+        if noHidden, format != .unixfs {
+            throw ValidationError(
+                "--no-hidden applies to directories; for a tar or zip, use --exclude '.*'")
+        }
+        if archive != nil, followsSymlinks {
             throw ValidationError("--dereference-symlinks does not apply to archives")
         }
         if keepGoing, format != .unixfs {
@@ -131,8 +146,9 @@ struct SourceFlags: ParsableArguments {
         input.archive = archive
         if keepGoing { input.live = LiveFiles(keepsGoing: true) }
         input.followsArguments = followsArguments
-        input.followsSymlinks = dereferenceSymlinks
-        input.includesHidden = hidden
+        input.followsSymlinks = followsSymlinks
+        input.keepsOutwardLinks = dereferenceSymlinks == false
+        input.includesHidden = !noHidden
         if let rules {
             for warning in try input.rules.add(file: rules) { Console.shared.warn(warning) }
         }
@@ -146,19 +162,23 @@ struct SourceFlags: ParsableArguments {
         let groups =
             format == .car
             ? ArchivePart.groups(paths) : areJoined ? [paths] : paths.map { [$0] }
-        return try groups.map { group in
+        let inputs = try groups.map { group in
             input.source = try source(of: group)
-            input.trees.forEach(warnOfPatterns)
             return input
         }
+        input.source = .trees(inputs.flatMap(\.trees))
+        try refusePatterns(thatRepeatAPathOf: input)
+        return inputs
     }
 
-    private func warnOfPatterns(thatRepeat tree: AddInput.Tree) {
+    /// Such a pattern would upload the very files that it was meant to keep back.
+    private func refusePatterns(thatRepeatAPathOf input: AddInput) throws {
         for pattern in ignore {
-            guard let meant = tree.correction(of: pattern) else { continue }
-            Console.shared.warn(
+            guard let (directory, meant) = input.correction(of: pattern) else { continue }
+            throw CommandOutcome(
+                .local,
                 "--exclude '\(pattern)' skips nothing, because patterns are relative to "
-                    + "\(tree.argument); write '\(meant)'")
+                    + "\(directory); write '\(meant)'")
         }
     }
 
@@ -166,9 +186,10 @@ struct SourceFlags: ParsableArguments {
     func identity(of input: AddInput, ignoring rules: TypedFile?, isWrapped: Bool) throws
         -> [String]
     {
+        // --no-hidden is no part of it: like any change of the source, it keeps the stored shards.
         var words = ["\(hidden) \(dereferenceArgs) \(isWrapped)"]
         if format != .unixfs { words.append(format.rawValue) }
-        if dereferenceSymlinks { words.append("--dereference-symlinks") }
+        if followsSymlinks { words.append("--dereference-symlinks") }
         if let nameEncoding { words += ["--name-encoding", nameEncoding] }
         words += ignore.map(\.encoded) + ["rules"]
         if let rules { words.append(String(decoding: rules.bytes, as: UTF8.self)) }
@@ -185,24 +206,11 @@ struct SourceFlags: ParsableArguments {
 
     /// - Returns: Whether something was left out that nobody asked to leave out.
     static func report(_ omissions: [WalkOmissions]) -> Bool {
-        let hiddenCount = omissions.reduce(0) { $0 + $1.hiddenCount }
-        if hiddenCount > 0 {
-            Console.shared.printError(
-                "ingest-cli: \(hiddenCount) hidden \(hiddenCount == 1 ? "entry was" : "entries were")"
-                    + " skipped; use --hidden to include hidden entries")
-        }
-        let formatPaths = omissions.flatMap { $0.formatPaths.values.sorted() }
-        if !formatPaths.isEmpty {
-            Console.shared.warn(
-                "the Zarr data is unreadable without its hidden files, such as "
-                    + "\(formatPaths.joined(separator: ", ")); add it with --hidden")
-        }
         for warning in omissions.flatMap(\.warnings.messages) { Console.shared.warn(warning) }
         for path in omissions.flatMap(\.clientPaths) {
             Console.notify("skipped \(path): it holds the cache or resume state of ingest-cli")
         }
-        let special = omissions.flatMap(\.specialPaths)
-        for path in special {
+        for path in omissions.flatMap(\.specialPaths) {
             Console.shared.printError(
                 "ingest-cli: skipped \(path): it is a socket, FIFO or device; "
                     + "exclude it with --ignore to suppress this warning")
@@ -214,28 +222,36 @@ struct SourceFlags: ParsableArguments {
         for path in omissions.flatMap(\.vanishedPaths) {
             Console.shared.warn("\(path) was removed or renamed while the source was read")
         }
-        for walk in omissions where walk.changedDirectoryCount > 0 {
-            let otherCount = walk.changedDirectoryCount - walk.changedDirectories.count
-            Console.shared.warn(
-                walk.changedDirectories.joined(separator: ", ")
-                    + (otherCount > 0 ? " and \(otherCount) more" : "")
-                    + " changed while the source was read, so entries that were moved from there "
-                    + "may be missing; run the command again to include them")
-        }
-        let late = omissions.flatMap(\.latePaths)
-        for path in late {
-            Console.notify("skipped \(path): it appeared after its directory had been read")
-        }
-        let failures = omissions.flatMap(\.failures)
-        for failure in failures {
+        for walk in omissions { report(walk.moved) }
+        for failure in omissions.flatMap(\.failures) {
             let action = failure.isKept ? "kept the previous version of" : "skipped"
             Console.notify("\(action) \(failure.path): \(failure.reason)")
         }
-        return !special.isEmpty || !late.isEmpty || !failures.isEmpty
+        return omissions.contains(where: \.isPartial)
     }
 
+    private static func report(_ moved: MovedEntries) {
+        func list(_ paths: MovedEntries.Paths) -> String {
+            paths.first.joined(separator: ", ")
+                + (paths.otherCount > 0 ? " and \(paths.otherCount) more" : "")
+        }
+        let advice = "run the command again, or add a snapshot of the source"
+        if !moved.missed.first.isEmpty {
+            Console.notify(
+                "not stored, because of a move to a directory that had been read already: "
+                    + "\(list(moved.missed)); \(advice)")
+        }
+        if !moved.unsettled.first.isEmpty {
+            Console.notify(
+                "\(list(moved.unsettled)) kept changing while the source was read, so entries that "
+                    + "moved may be missing; \(advice)")
+        }
+    }
+
+    private var followsSymlinks: Bool { dereferenceSymlinks == true }
+
     private var followsArguments: Bool {
-        dereferenceArgs || dereferenceSymlinks || format != .unixfs
+        dereferenceArgs || followsSymlinks || format != .unixfs
     }
 
     private func source(of paths: [RawArgument]) throws -> AddInput.Source {

@@ -8,8 +8,6 @@ import IngestClient
 struct UploadQueue {
     let uploads: [SourceUpload]
     let jobs: Int
-    /// The others wait for the first upload, because it has a condition that applies to all.
-    let isConditional: Bool
     let style: AddOutputStyle
     let client: ServiceClient
     let datasetWarnings: DatasetWarnings
@@ -23,20 +21,19 @@ struct UploadQueue {
     /// - Throws: What failed first; the others are told.
     func run(_ report: ([WalkOmissions]) -> Bool) async throws -> Bool {
         var isPartial = false
-        var versions: [AddedVersion] = []
+        var version: AddedVersion?
         var failures: [any Error] = []
         var roots = OrderedRoots(count: uploads.count, style: style)
         try await withThrowingTaskGroup(of: Ended.self) { group in
             var waiting = uploads.indices
             var runningCount = 0
-            var limit = isConditional ? 1 : jobs
             while true {
-                while failures.isEmpty, runningCount < limit, let next = waiting.popFirst() {
+                while failures.isEmpty, runningCount < jobs, let next = waiting.popFirst() {
                     begin(next, in: &group)
                     runningCount += 1
                 }
                 guard let (index, result, duration) = try await group.next() else { break }
-                (runningCount, limit) = (runningCount - 1, jobs)
+                runningCount -= 1
                 switch result {
                 case .success(let outcome):
                     if style.isSummary {
@@ -48,7 +45,7 @@ struct UploadQueue {
                         try roots.add(outcome, at: index)
                     }
                     SourceFlags.warnIfEmpty(uploads[index].input)
-                    if let version = outcome.dataset { versions.append(version) }
+                    version = outcome.dataset
                     if report(outcome.omissions) { isPartial = true }
                 case .failure(let error): failures.append(error)
                 }
@@ -59,7 +56,7 @@ struct UploadQueue {
         }
         try roots.close()
         try Console.shared.flush()
-        await datasetWarnings.show(for: versions)
+        if let version { await datasetWarnings.show(for: version) }
         guard let first = failures.first else { return isPartial }
         for error in failures.dropFirst() {
             if let message = CommandOutcome(error).message {

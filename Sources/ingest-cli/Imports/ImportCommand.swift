@@ -108,7 +108,9 @@ struct ImportCommand: AsyncParsableCommand {
             }
             ?? Array(arguments[0].utf8)
         let isMounted = try urls == nil && SourceURL(arguments[0]).scheme == .file
-        if !isMounted, format == nil, importFlags.preserveMode || importFlags.preserveMtime {
+        if !isMounted, format == nil,
+            importFlags.preserveMode == true || importFlags.preserveMtime == true
+        {
             Console.shared.warn("buckets and URLs have no modes or modification times to preserve")
         }
         try await service.withDatasetClient { client in

@@ -2,11 +2,12 @@
 enum ShortHelp {
     static let options: [String: [String]] = [
         "add": [
-            "--name", "--hidden", "--exclude", "--copies", "--erasure", "--dry-run", "--keep-going",
+            "--name", "--no-hidden", "--exclude", "--copies", "--erasure", "--dry-run",
+            "--keep-going",
             "--quieter", "--api",
         ],
         "put": [
-            "--message", "--draft", "--hidden", "--exclude", "--dry-run", "--stdin-from-command",
+            "--message", "--draft", "--no-hidden", "--exclude", "--dry-run", "--stdin-from-command",
             "--api",
         ],
         "get": [

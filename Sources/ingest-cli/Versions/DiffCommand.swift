@@ -43,8 +43,11 @@ struct DiffCommand: AsyncParsableCommand {
 
     @Flag(
         name: [.customShort("H"), .long],
-        help: "With --local, also list local entries whose names start with a dot.")
+        help: "Accepted for compatibility. Dotfiles are compared by default.")
     var hidden = false
+
+    @Flag(help: "With --local, do not list additional local entries whose names start with a dot.")
+    var noHidden = false
 
     @Option(
         name: [.long, .customLong("exclude")], parsing: .singleValue,
@@ -65,9 +68,11 @@ struct DiffCommand: AsyncParsableCommand {
             throw ValidationError(
                 "specify two roots, a dataset name and --draft, or a root and --local")
         }
-        if local == nil, hidden || !ignore.isEmpty || ignoreRulesPath != nil {
-            throw ValidationError("--hidden, --ignore and --ignore-rules-path require --local")
+        if local == nil, hidden || noHidden || !ignore.isEmpty || ignoreRulesPath != nil {
+            throw ValidationError(
+                "--hidden, --no-hidden, --ignore and --ignore-rules-path require --local")
         }
+        if hidden, noHidden { throw ValidationError("--hidden and --no-hidden cannot be combined") }
     }
 
     func run() async throws {
@@ -143,7 +148,7 @@ struct DiffCommand: AsyncParsableCommand {
                 throw CommandOutcome(.local, "\(old) is a directory, but \(local) is not")
             }
             return try await stored.compare(
-                with: Destination(local, defaultName: path.lastName), includesHidden: hidden)
+                with: Destination(local, defaultName: path.lastName), includesHidden: !noHidden)
         }
     }
 

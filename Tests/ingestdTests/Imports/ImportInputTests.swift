@@ -109,7 +109,7 @@ struct ImportInputTests {
                 return
             }
             // File times come from a clock that lags by up to one tick.
-            let now = timespec.now
+            let now = FileClock.now
             var coarse = timespec()
             while (coarse.tv_sec, coarse.tv_nsec) <= (now.tv_sec, now.tv_nsec) {
                 clock_gettime(CLOCK_REALTIME_COARSE, &coarse)

@@ -1,0 +1,138 @@
+import Glibc
+import Importer
+import PosixIO
+import Spill
+
+/// Finds the entries that the walks of one input have missed because they moved meanwhile.
+///
+/// An entry is missed if it moves from a place that has not been read to one that has. The walks
+/// see only the first half of that: a name that is gone, or a directory that has changed. Since a
+/// deletion looks the same, the source is then listed again and compared with the visited inodes.
+final class MoveCheck {
+    private let input: AddInput
+    private let startTime = FileClock.now
+    private let listingTime = FileClock.lastTick
+    /// The visited inodes, and the states in which the walks have seen changed directories.
+    private let seen = SpillTable(scratch: ImportWorkshop.makeScratch(), memoryEntryLimit: 1 << 16)
+    private var isNeeded = false
+    /// The rest of the second listing; `nil` before it.
+    private var remaining: ArraySlice<(tree: AddInput.Tree, listing: TreeListing)>?
+    /// The last missed entry, which stands for everything below it.
+    private var missedPath: [[UInt8]]?
+    private(set) var findings = MovedEntries()
+
+    init(_ input: AddInput) { self.input = input }
+
+    // MARK: The walks
+
+    func makeListing(of tree: AddInput.Tree) -> TreeListing {
+        TreeListing(tree, of: input, since: listingTime) { [self] _, status in
+            isNeeded = true
+            _ = try seen.insertIfAbsent(Self.key(ofState: status), 0)
+        }
+    }
+
+    func noteVisit(_ status: FileStatus) throws {
+        _ = try seen.insertIfAbsent(Self.key(ofInode: status), 0)
+    }
+
+    /// A listed entry no longer has its name.
+    func noteDeparture() { isNeeded = true }
+
+    // MARK: The second listing
+
+    /// Examines one more entry. Call it after the last walk.
+    ///
+    /// - Returns: `false` once `findings` is complete.
+    func advance() throws -> Bool {
+        guard isNeeded else { return false }
+        if remaining == nil { remaining = makeSecondListings()[...] }
+        guard let (tree, listing) = remaining?.first else { return false }
+        try Task.checkCancellation()
+        let entry: TreeListing.Entry?
+        do {
+            entry = try listing.next()
+        } catch is UnreadableEntry {
+            // The walks have reported what cannot be read.
+            return true
+        } catch {
+            findings.unsettled.add("\(tree.argument) (\(error))")
+            return true
+        }
+        if let entry {
+            try examine(entry)
+        } else {
+            for path in listing.omissions.vanishedPaths { findings.unsettled.add(path) }
+            remaining?.removeFirst()
+        }
+        return true
+    }
+
+    private func makeSecondListings() -> [(tree: AddInput.Tree, listing: TreeListing)] {
+        let now = FileClock.lastTick
+        return input.trees.map { tree in
+            let listing = TreeListing(tree, of: input, since: now) { [unowned self] path, status in
+                // The times of a share whose clock is ahead make unchanged directories look new.
+                if try seen.lookup(Self.key(ofState: status)) == nil {
+                    findings.unsettled.add(path)
+                }
+            }
+            return (tree, listing)
+        }
+    }
+
+    private func examine(_ entry: TreeListing.Entry) throws {
+        if let missedPath, entry.path.components.starts(with: missedPath) { return }
+        guard let parent = entry.parent, try seen.lookup(Self.key(ofInode: entry.status)) == nil,
+            !isNewContent(entry, in: parent.directory)
+        else { return }
+        missedPath = entry.path.components
+        findings.missed.add(parent.directory.location(of: entry.name))
+    }
+
+    /// An entry that was created after the start belongs to the next upload. A move between file
+    /// systems creates one too, but keeps its mtime.
+    private func isNewContent(_ entry: TreeListing.Entry, in directory: Directory) -> Bool {
+        guard let birth = directory.birthTime(of: entry.name, followingLinks: input.followsSymlinks)
+        else { return false }
+        let modified = (Int(entry.status.modifiedSeconds), Int(entry.status.modifiedNanoseconds))
+        let start = (startTime.tv_sec, startTime.tv_nsec)
+        return (birth.tv_sec, birth.tv_nsec) >= start && modified >= start
+    }
+
+    private static func key(ofInode status: FileStatus) -> SpillKey {
+        key(status, seconds: 0, nanoseconds: .max)
+    }
+
+    private static func key(ofState status: FileStatus) -> SpillKey {
+        key(status, seconds: status.changedSeconds, nanoseconds: status.changedNanoseconds)
+    }
+
+    private static func key(_ status: FileStatus, seconds: Int64, nanoseconds: UInt32) -> SpillKey {
+        // The table is fastest if keys are spread evenly. An odd factor keeps them distinct.
+        SpillKey(
+            status.inode &* 0x9E37_79B9_7F4A_7C15, status.device, UInt64(bitPattern: seconds),
+            UInt64(nanoseconds))
+    }
+}
+
+/// What a `MoveCheck` has found.
+package struct MovedEntries: Sendable {
+    package struct Paths: Sendable {
+        private static let namedCount = 20
+
+        package private(set) var first: [String] = []
+        package private(set) var otherCount = 0
+
+        mutating func add(_ path: String) {
+            if first.count < Self.namedCount { first.append(path) } else { otherCount += 1 }
+        }
+    }
+
+    /// Entries that are in the source, and that no walk has visited.
+    package var missed = Paths()
+    /// Entries that changed during the second listing too, so that it may have missed others.
+    package var unsettled = Paths()
+
+    package var isEmpty: Bool { missed.first.isEmpty && unsettled.first.isEmpty }
+}
