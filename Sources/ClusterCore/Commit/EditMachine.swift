@@ -16,6 +16,8 @@ package struct EditMachine: Sendable {
         package let base: RootRecord?
         /// The writes that a commit applies, oldest first.
         package let writes: [DraftWrite]
+        /// That of their draft.
+        package let lastCommit: Draft.PartialCommit?
         /// Whether a stack of the base, the writes and the edit's own layers is within the limit.
         package let mayStack: Bool
         /// Only a flat version waits for repair to give its shards a higher redundancy.
@@ -79,9 +81,11 @@ package struct EditMachine: Sendable {
         let version = dataset.flatMap { state.version(.latest, of: $0.id) }
         let base = version.flatMap { state.record(of: $0) }
         var writes: [DraftWrite] = []
+        var lastCommit: Draft.PartialCommit?
         if options.request?.commitsDraft == true {
             guard let draft = state.draft(writtenWith: options) else { return .noDraft }
             writes = draft.writes
+            lastCommit = draft.lastCommit
         }
         let layerCount = base.map { state.layers(of: $0.upload).count } ?? 0
         if layerCount > Self.undelayedLayerCount, !hasWaited, !isDryRun {
@@ -111,6 +115,7 @@ package struct EditMachine: Sendable {
         return .attempt(
             Attempt(
                 options: attempted, intent: intent, version: version, base: base, writes: writes,
+                lastCommit: lastCommit,
                 mayStack: layerCount + addedCount <= PinsetState.stackLayerLimit,
                 needsStrengthening: state.needsStrengthening(listed, for: attempted)))
     }

@@ -42,6 +42,7 @@ extension PathChange {
         var row = self
         if file == nil { row.action = .directory(nil) }
         row.replaces = clears
+        row.basis = nil
         return clears || action == .removeIfEmpty || !attributes.isEmpty ? row : nil
     }
 

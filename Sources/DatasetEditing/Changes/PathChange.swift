@@ -22,6 +22,12 @@ package struct PathChange: Equatable, Sendable {
         case amend(CID?)
     }
 
+    /// What the version beneath a draft had at a path when the draft wrote to it.
+    package struct Basis: Equatable, Sendable {
+        /// `nil` if it had nothing there.
+        package let cid: CID?
+    }
+
     package var path: EditPath
     package var action: Action
     /// Whether the path is removed first, which permits a change of its kind.
@@ -30,6 +36,8 @@ package struct PathChange: Equatable, Sendable {
     package var time: Int64
     /// Stored in runs; they never affect the tree.
     package var attributes: [String: String]
+    /// Set for a change that `clears`, in a draft whose commit can conflict. Needs cluster version 10.
+    package internal(set) var basis: Basis?
 
     package static let attributeByteLimit = 32 << 10
 
@@ -75,6 +83,15 @@ package struct PathChange: Equatable, Sendable {
     /// Whether it hides everything older at and below its path.
     package var clears: Bool { replaces || action == .remove || file != nil }
 
+    /// The kind of the entry that it sets or keeps.
+    var createdKind: EntryKind? {
+        switch action {
+        case .put(let entry): entry.kind
+        case .directory: .directory
+        case .remove, .removeIfEmpty, .prune, .amend: nil
+        }
+    }
+
     /// The single change that has the effect of `older` followed by this one.
     func following(_ older: PathChange?) -> PathChange {
         guard let older else { return self }
@@ -83,6 +100,7 @@ package struct PathChange: Equatable, Sendable {
         var combined = self
         combined.replaces = replaces || older.clears
         guard !clears else { return combined }
+        combined.basis = older.basis
         switch (action, older.action) {
         case (.prune, _), (.removeIfEmpty, .put): return older
         case (.directory(nil), .directory): combined.action = older.action

@@ -184,13 +184,3 @@ package struct DraftView: Sendable {
         throw EditError.typeConflict(node.path, existing: file.kind, needed: .directory)
     }
 }
-
-extension PathChange {
-    fileprivate var createdKind: EntryKind? {
-        switch action {
-        case .put(let entry): entry.kind
-        case .directory: .directory
-        case .remove, .removeIfEmpty, .prune, .amend: nil
-        }
-    }
-}

@@ -52,7 +52,8 @@ package struct RunNode: Sendable {
 }
 
 extension PathChange {
-    /// `[path, replaces, time, attributes, action]`; the action is a number and its arguments.
+    /// `[path, replaces, time, attributes, action]`; the action is a number and its arguments. A basis
+    /// follows as the bytes of its CID, or as null.
     func encoded(linksFiles: Bool) -> CBOR {
         let fields: [CBOR] =
             switch action {
@@ -74,14 +75,17 @@ extension PathChange {
             case .prune: [.unsigned(5)]
             case .amend(let file): [.unsigned(6)] + (file.map { [.bytes($0.bytes)] } ?? [])
             }
-        return .array([
+        var items: [CBOR] = [
             .bytes(path.joined), .bool(replaces), .integer(time),
             .map(attributes.map { CBOR.Entry($0.key, .string($0.value)) }), .array(fields),
-        ])
+        ]
+        if let basis { items.append(basis.cid.map { .bytes($0.bytes) } ?? .null) }
+        return .array(items)
     }
 
     fileprivate init(decoding item: CBOR) throws {
-        let fields = try require(item.arrayValue, count: 5)
+        let fields: [CBOR] = try require(item.arrayValue)
+        try check((5...6).contains(fields.count))
         try self.init(
             EditPath(decoding: fields[0]), Action(decoding: require(fields[4].arrayValue)),
             time: require(fields[2].integerValue))
@@ -89,6 +93,10 @@ extension PathChange {
         for entry in try require(fields[3].mapValue) {
             let name = String(decoding: entry.key, as: UTF8.self)
             attributes[name] = try require(entry.value.stringValue) as String
+        }
+        if fields.count == 6 {
+            basis = Basis(
+                cid: fields[5].isNull ? nil : try CID(bytes: require(fields[5].bytesValue)))
         }
         try checkStorable()
     }

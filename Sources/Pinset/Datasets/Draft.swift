@@ -26,6 +26,12 @@ package struct DraftID: Hashable, Comparable, Sendable {
 
 /// Durable changes over the newest version of a dataset (RFC 0025).
 package struct Draft: Equatable, Sendable {
+    /// A commit that has left later writes in the draft.
+    package struct PartialCommit: Equatable, Sendable {
+        package var root: CID
+        package var time: LogTime
+    }
+
     /// The most writes that wait for a merge.
     package static let writeLimit = 1024
 
@@ -40,6 +46,8 @@ package struct Draft: Equatable, Sendable {
     /// Set by its first write. A token that may write to such a draft may discard it, and it expires when
     /// it is idle (RFC 0051).
     package var isTemporary = false
+    /// The remaining writes do not conflict with what it has committed. Needs cluster version 10.
+    package var lastCommit: PartialCommit?
 
     package var isInternal: Bool { id.isInternal }
 

@@ -84,6 +84,8 @@ extension Draft: WireValue {
         fields.put("cidOptions", optional: cidOptions)
         fields.put("writes", writes)
         fields.put("temporary", flag: isTemporary)
+        fields.put("committedRoot", optional: lastCommit?.root)
+        fields.put("committedAt", optional: lastCommit?.time)
         return fields.wire
     }
 
@@ -95,6 +97,9 @@ extension Draft: WireValue {
         cidOptions = try fields.takeOptional("cidOptions")
         writes = try fields.take("writes")
         isTemporary = try fields.takeOptional("temporary") ?? false
+        if let root: CID = try fields.takeOptional("committedRoot") {
+            lastCommit = PartialCommit(root: root, time: try fields.take("committedAt"))
+        }
         try fields.finish()
     }
 }

@@ -2,7 +2,7 @@ import EditService
 import PeerRuntime
 import Pinset
 
-/// Commits idle drafts, aborts abandoned multipart uploads, and retires the attribute tables of
+/// Makes automatic commits, aborts abandoned multipart uploads, and retires the attribute tables of
 /// cluster version 3. The first peer that is up does so for the cluster.
 struct BucketMaintenance: BackgroundWorker {
     let monitor = WorkerMonitor(name: "s3-maintenance")
@@ -57,7 +57,7 @@ struct BucketMaintenance: BackgroundWorker {
         let idle = Self.idleTime(of: draft, at: now)
         switch draft.id.name {
         case AttributeStore.objectDraft:
-            guard let delay = dataset.policy.autoCommitDelay, idle >= .milliseconds(delay) else {
+            guard state.isAutomaticCommitDue(for: draft, at: now, interval: interval) else {
                 return false
             }
             // Committing an unavailable draft would make the newest version unavailable.
@@ -89,7 +89,7 @@ struct BucketMaintenance: BackgroundWorker {
         destination.options.request?.message = "automatic commit"
         let document = try await store.maker.editor.commit(destination).document
         store.maker.log.notice(
-            "committed an idle S3 draft",
+            "committed an S3 draft automatically",
             metadata: ["dataset": "\(dataset.name)", "root": "\(document.root ?? "")"])
     }
 
