@@ -15,6 +15,9 @@ struct Erasures: Sendable {
     ///   - dropped: The generations of the command's drops.
     ///   - isComplete: False if the command may have left shards for `releaseShards`.
     mutating func note(_ command: Command, dropped: Range<Int>, isComplete: Bool) {
+        if case .catalog(.requiring(_, let inner)) = command {
+            return note(.catalog(inner), dropped: dropped, isComplete: isComplete)
+        }
         let isErasure =
             switch command {
             case .unpin, .catalog(.removeClaims(_, nil, _)), .catalog(.removeDataset(_, nil)): true

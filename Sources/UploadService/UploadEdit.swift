@@ -13,7 +13,8 @@ import ShardReading
 struct UploadEdit {
     let editor: DatasetEditor
     let path: DatasetPath
-    let destination: EditDestination
+    private(set) var destination: EditDestination
+    private let condition: EntryCondition?
     private(set) var terms = PutTerms()
 
     /// - Parameter plan: Of the upload that has the payload.
@@ -25,7 +26,8 @@ struct UploadEdit {
         path = target.path
         destination = EditDestination(
             options: options, intent: plan.intent, quotaByteCount: plan.quotaByteCount)
-        terms.condition = target.condition
+        condition = target.condition
+        destination.conditions.draftIdentity = target.draftIdentity
         terms.addsOnly = target.addsOnly
         terms.keepsAllBlocks = !allowsBase
     }
@@ -50,6 +52,8 @@ struct UploadEdit {
             throw EditError.typeConflict(
                 try EditPath(path), existing: .directory, needed: entry.kind)
         }
+        var destination = destination
+        destination.conditions.require(condition, at: try EditPath(path))
         let outcome = try await editor.put(
             entry.cid, totals: archive == nil ? (fileCount, content.contentByteCount) : nil,
             from: payload, reusedByteCount: reuse?.reusedByteCount ?? 0, omittingBlocksOf: layers,

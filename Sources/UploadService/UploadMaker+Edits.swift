@@ -33,8 +33,11 @@ extension UploadMaker {
         }
         // As with other changes, an admin's own quota does not apply to another owner's dataset.
         let quota = options.owner == token?.owner ? token?.quotaByteCount : nil
-        return EditDestination(
+        var destination = EditDestination(
             options: options, intent: intent(of: parameters.pin, by: token), quotaByteCount: quota)
+        destination.conditions.draftIdentity = parameters.target?.draftIdentity
+        try await editor.checkDraftIdentity(of: destination)
+        return destination
     }
 
     /// The same for a request without a body, or for a job of the daemon.
@@ -52,6 +55,7 @@ extension UploadMaker {
         parameters.target = UploadTarget(
             path: DatasetPath(), draft: edit.draft, hasProfile: edit.profile != nil)
         parameters.target?.isTemporary = edit.isTemporary
+        parameters.target?.draftIdentity = edit.draftIdentity
         parameters.target?.datasetID = dataset.flatMap { $0.isRemoved ? nil : $0.id.rawValue }
         // With the token, a missing owner would select the admin's own dataset of that name.
         let isUnowned = owner == nil && token?.isAdmin == true

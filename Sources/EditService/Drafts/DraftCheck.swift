@@ -85,6 +85,10 @@ final class DraftCheck {
     private func check(_ request: DraftRequest, in snapshot: inout DraftSnapshot) async throws
         -> DraftWriteResult
     {
+        if let identity = request.conditions.draftIdentity, identity != snapshot.draft?.identity {
+            throw DatasetEditError.draftEnded(dataset: address.dataset, draft: address.name)
+        }
+        try await request.conditions.checkEntries(in: snapshot.view)
         try await request.condition?(snapshot)
         try await request.precondition?.check(in: snapshot)
         switch request.changes {

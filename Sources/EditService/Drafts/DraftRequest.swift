@@ -1,5 +1,6 @@
 import DatasetEditing
 import Pinset
+import ShardPlanner
 
 /// Changes to a draft that are applied together or not at all.
 package struct DraftRequest: Sendable {
@@ -50,6 +51,8 @@ package struct DraftRequest: Sendable {
     package var countsEntries = false
     /// Throws to fail the request, atomically with the write. It then gets a batch of its own.
     package var condition: Condition?
+    /// Those of the client, which are checked likewise.
+    var conditions = EditConditions()
 
     package init(_ changes: Changes, payload: Payload = .none) {
         self.changes = changes
@@ -57,13 +60,15 @@ package struct DraftRequest: Sendable {
     }
 
     var sharesBatch: Bool {
-        if case .planned = changes { condition == nil } else { false }
+        if case .planned = changes { condition == nil && !conditions.concernEntries } else { false }
     }
 }
 
 /// What a request has changed in the view of its draft.
 package struct DraftWriteResult: Equatable, Sendable {
     package internal(set) var changeCount = 0
+    /// The upload that became the write; `nil` if the request's batch has stored nothing.
+    var upload: UploadID?
     /// Files and symlinks. These three counts are 0 unless the request sets `countsEntries`.
     package private(set) var addedCount = 0
     package private(set) var replacedCount = 0

@@ -165,7 +165,14 @@ package final class DraftWriter: BackgroundWorker {
                 results = results.map { $0.flatMap { _ in .failure(error) } }
             }
         }
-        for (entry, result) in zip(entries, results) { entry.result.resolve(result) }
+        for (entry, result) in zip(entries, results) {
+            entry.result.resolve(
+                result.map { counts in
+                    var written = counts
+                    written.upload = outcome.upload
+                    return written
+                })
+        }
     }
 
     private static func actors(of entries: ArraySlice<DraftQueue.Entry>) -> [AuditActor] {

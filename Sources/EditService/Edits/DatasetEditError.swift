@@ -8,6 +8,10 @@ package enum DatasetEditError: CodedError, Equatable {
     case noDraft(dataset: String, draft: String?)
     /// The draft is not the one that the client has seen under this name.
     case otherDraft(dataset: String, draft: String)
+    /// The draft that a request names by its ID no longer exists.
+    case draftEnded(dataset: String, draft: String)
+    /// The draft has writes that the client has not seen.
+    case draftWritten(dataset: String, draft: String)
     case unknownCIDOptions(dataset: String)
     case foreignCID(CID, cidOptions: String)
     case lostWrites(draft: String, changeCount: Int)
@@ -21,9 +25,9 @@ package enum DatasetEditError: CodedError, Equatable {
     package var errorCode: ErrorCode {
         switch self {
         case .noVersion, .sourceNotFound: .pinNotFound
-        case .noDraft, .otherDraft: .draftNotFound
+        case .noDraft, .otherDraft, .draftEnded: .draftNotFound
         case .unknownCIDOptions, .foreignCID: .cidOptionsDiffer
-        case .notAbsent: .preconditionFailed
+        case .notAbsent, .draftWritten: .preconditionFailed
         case .severalRoots: .badCAR
         case .sourceChanged, .lostWrites: .conflict
         case .shardUnavailable, .logUnreachable: .unavailable
@@ -42,6 +46,12 @@ package enum DatasetEditError: CodedError, Equatable {
         case .otherDraft(let dataset, let draft):
             "the draft '\(draft)' of '\(dataset)' was committed, discarded or begun after the "
                 + "request was made; nothing was changed, so check `ingest-cli draft ls` and retry"
+        case .draftEnded(let dataset, let draft):
+            "the draft '\(draft)' of '\(dataset)' with this ID has ended: it was committed, "
+                + "discarded or expired; nothing was changed, so repeat all its writes in a new draft"
+        case .draftWritten(let dataset, let draft):
+            "the draft '\(draft)' of '\(dataset)' was written after the request was made; nothing "
+                + "was changed, so check `ingest-cli draft ls` and retry"
         case .unknownCIDOptions(let dataset):
             "the CID options of '\(dataset)' are not recorded and cannot be inferred from its root; "
                 + "specify the profile that it was added with"

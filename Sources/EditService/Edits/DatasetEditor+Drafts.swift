@@ -18,7 +18,6 @@ extension DatasetEditor {
     /// - Parameter flatten: Returns the changes with the given time, the same on every call.
     func writeToDraft(
         _ payload: Payload, in destination: EditDestination, _ mode: Mode,
-        if condition: DraftRequest.Condition? = nil,
         flatten: @escaping @Sendable (Int64) -> any ChangeSource
     ) async throws -> EditOutcome {
         let time = Self.now
@@ -30,9 +29,7 @@ extension DatasetEditor {
         let changes: DraftRequest.Changes =
             first.count <= Self.listedChangeLimit
             ? .list(first) : .stream { flatten(time) }
-        var request = DraftRequest(changes, payload: payload)
-        request.condition = condition
-        return try await write(request, to: destination, mode)
+        return try await write(DraftRequest(changes, payload: payload), to: destination, mode)
     }
 
     func removeInDraft(_ paths: [EditPath], in destination: EditDestination, _ mode: Mode)
@@ -193,6 +190,7 @@ extension DatasetEditor {
     {
         var request = request
         request.countsEntries = true
+        request.conditions = destination.conditions
         let result =
             mode.isDryRun
             ? try await drafts.writer.check(request, in: destination)
@@ -203,6 +201,14 @@ extension DatasetEditor {
         if !mode.isDryRun, document.changed {
             document.warning = try await peer.driver.read(.applied) { state in
                 state.draft(writtenWith: destination.options).flatMap(state.spreadWarning(of:))
+            }
+        }
+        if !mode.isDryRun {
+            document.draftIdentity = try await peer.driver.read(.applied) { state in
+                guard let upload = result.upload else {
+                    return state.draft(writtenWith: destination.options)?.identity
+                }
+                return state.draftIdentity(writtenBy: upload)
             }
         }
         (document.added, document.replaced) = (result.addedCount, result.replacedCount)

@@ -99,10 +99,6 @@ extension EditPath {
 }
 
 extension DraftView {
-    func check(_ condition: EntryCondition, at path: EditPath) async throws {
-        try await condition.check { try await entry(at: path)?.entry?.cid }
-    }
-
     /// Checks that all components before the last slash are directories or missing.
     fileprivate func checkDirectories(of path: DatasetPath) async throws {
         let target = try EditPath(path)

@@ -69,14 +69,10 @@ package final class DatasetEditor: Sendable {
         let edit = TreeEdit(
             operation: .put(entry, at: path), payload: payload, reusedByteCount: reusedByteCount,
             omittedLayers: layers.map(\.id), terms: terms)
-        var condition: DraftRequest.Condition?
-        if let required = terms.condition {
-            condition = { try await $0.view.check(required, at: path) }
-        }
         var outcome =
             destination.draft == nil
             ? try await apply(edit, to: destination, .apply)
-            : try await writeToDraft(payload, in: destination, .apply, if: condition) { [entry] in
+            : try await writeToDraft(payload, in: destination, .apply) { [entry] in
                 tree.flatten(entry, at: path, time: $0)
             }
         outcome.document.entry = root.description
@@ -125,7 +121,7 @@ package final class DatasetEditor: Sendable {
     ///     put only files of the draft.
     package func commit(
         _ destination: EditDestination, skippingLost: Bool = false, _ mode: Mode = .apply,
-        mayChangeKinds: Bool = true, expecting identity: Int? = nil,
+        mayChangeKinds: Bool = true, expecting draft: DraftCondition? = nil,
         selection: @escaping @Sendable (any ChangeSource) -> any ChangeSource = { $0 }
     ) async throws -> EditOutcome {
         var committing = destination
@@ -133,7 +129,7 @@ package final class DatasetEditor: Sendable {
         committing.quotaByteCount = try await overdraft(of: destination)
         let edit = TreeEdit(
             operation: .commit(skipsLost: skippingLost), selection: selection,
-            mayChangeKinds: mayChangeKinds, expectedDraft: identity)
+            mayChangeKinds: mayChangeKinds, expectedDraft: draft)
         return try await apply(edit, to: committing, mode)
     }
 
@@ -195,11 +191,8 @@ package final class DatasetEditor: Sendable {
                 throw DatasetEditError.noDraft(dataset: destination.name, draft: destination.draft)
             case .attempt(let basis):
                 // The state accepts the commit only while the draft has these writes.
-                if let expected = edit.expectedDraft, expected != basis.writes.first?.firstSequence
-                {
-                    throw DatasetEditError.otherDraft(
-                        dataset: destination.name, draft: destination.draft ?? "")
-                }
+                try edit.expectedDraft?.check(
+                    basis.writes, of: destination.draft ?? "", in: destination.name)
                 do {
                     var attempt = try await attempt(edit, on: basis, to: destination)
                     attempt.prefersStack = hasMetDamage

@@ -138,13 +138,10 @@ struct EditAttempt {
         let treeEditor = TreeEditor(
             reader: tree, options: try destination.importOptions(),
             conflicts: edit.mayChangeKinds ? .overwrite : .refuse)
+        try await destination.conditions.checkEntries(below: root, in: tree)
         let changes: any ChangeSource
         switch edit.operation {
         case .put(let entry, let path):
-            try await edit.terms.condition?.check {
-                guard let root else { return nil }
-                return try await tree.entry(at: path, in: root)?.cid
-            }
             changes = ChangeBatch([PathChange(path, .put(entry))]).source
         case .duplicate(let entry, let from, let to):
             guard let root, try await tree.entry(at: from, in: root)?.cid == entry.cid else {

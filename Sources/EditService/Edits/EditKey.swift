@@ -43,7 +43,10 @@ extension PinsetState {
         var document = EditDocument(
             dataset: bindingDataset(upload.options).name, draft: upload.options.request?.draft,
             changed: upload.result?.isNew ?? true)
-        guard let result = upload.result else { return document }
+        guard let result = upload.result else {
+            document.draftIdentity = draftIdentity(writtenBy: id)
+            return document
+        }
         document.root = root.description
         document.version = claim(result.claim)?.version?.number
         return document

@@ -1,5 +1,4 @@
 import DatasetEditing
-import IngestAPI
 import Multiformats
 import NIOCore
 import ShardPlanner
@@ -7,8 +6,6 @@ import ShardReading
 
 /// What the sender of a payload requires of its edit.
 package struct PutTerms: Sendable {
-    /// On the entry that the payload replaces.
-    package var condition: EntryCondition?
     /// The edit must not replace a file with other content.
     package var addsOnly = false
     /// The result must not depend on stored copies of the payload's blocks.
@@ -47,8 +44,8 @@ struct TreeEdit: Sendable {
     var selection: @Sendable (any ChangeSource) -> any ChangeSource = { $0 }
     /// Whether files and directories replace each other. Otherwise that is an error.
     var mayChangeKinds = false
-    /// The `Draft.identity` that a commit requires.
-    var expectedDraft: Int?
+    /// What a commit requires of its draft.
+    var expectedDraft: DraftCondition?
 
     /// The size of the payload's DAG.
     var addedByteCount: Int {

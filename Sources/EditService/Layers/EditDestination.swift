@@ -8,6 +8,7 @@ package struct EditDestination: Equatable, Sendable {
     package var options: UploadOptions
     package var intent: AddIntent?
     package var quotaByteCount: Int?
+    package var conditions = EditConditions()
 
     package init(options: UploadOptions, intent: AddIntent?, quotaByteCount: Int?) {
         self.options = options
@@ -38,6 +39,7 @@ package struct EditDestination: Equatable, Sendable {
         var copy = self
         (copy.options.base, copy.options.sources) = (nil, [])
         (copy.options.expireAt, copy.options.lifetime) = (nil, nil)
+        copy.conditions = EditConditions()
         copy.options.request?.draft = name
         copy.options.request?.commitsDraft = false
         copy.options.request?.isTemporary = false

@@ -44,6 +44,8 @@ package struct EditParameters: Equatable, Sendable {
     package var draft: String?
     /// If the edit creates the draft, that draft is temporary.
     package var isTemporary = false
+    /// The request fails unless `draft` exists and has this ID.
+    package var draftIdentity: Int?
     package var isDryRun = false
     /// A commit leaves out the writes whose list of changes is lost.
     package var skipsLost = false
@@ -60,12 +62,15 @@ package struct EditParameters: Equatable, Sendable {
     }
 
     package init(parsing items: [QueryItem], for kind: Kind) throws(ParameterError) {
-        let common = ["name", "owner", "draft", "dry-run", "profile", "message", "if-version"]
+        let common = [
+            "name", "owner", "draft", "draft-id", "dry-run", "profile", "message", "if-version",
+        ]
         var reader = try ParameterReader(
             items, accepting: common + kind.names, repeatable: ["path"])
         name = try reader.datasetName()
         owner = try reader.text("owner")
         draft = try reader.draftName()
+        draftIdentity = try reader.draftIdentity(draft)
         if kind != .commit { isTemporary = try reader.isTemporary(draft) }
         isDryRun = try reader.flag("dry-run") ?? false
         if kind == .commit { skipsLost = try reader.flag("skip-lost") ?? false }
@@ -87,6 +92,7 @@ package struct EditParameters: Equatable, Sendable {
         case .commit: break
         }
         values += [("dry-run", isDryRun ? "true" : nil), ("profile", profile?.rawValue)]
+        values.append(("draft-id", draftIdentity?.description))
         values.append(("temporary", isTemporary ? "true" : nil))
         values.append(("skip-lost", skipsLost ? "true" : nil))
         values.append(("new-version", isNewVersion ? "true" : nil))
@@ -171,17 +177,26 @@ package struct DraftParameters: Equatable, Sendable {
     package let owner: String?
     /// `nil` means the dataset's only draft.
     package let draft: String?
+    /// A discard fails unless `draft` has this ID.
+    package let draftIdentity: Int?
     /// `DraftChangesPage.next` of the previous page.
     package let after: String?
     package let limit: Int
 
     package init(parsing items: [QueryItem], for kind: Kind) throws(ParameterError) {
-        let names = (kind == .list ? [] : ["draft"]) + (kind == .changes ? ["after", "limit"] : [])
+        let names: [String] =
+            switch kind {
+            case .list: []
+            case .changes: ["draft", "after", "limit"]
+            case .content: ["draft"]
+            case .discard: ["draft", "draft-id"]
+            }
         var reader = try ParameterReader(items, accepting: ["name", "owner"] + names)
         name = kind == .list ? try reader.text("name") : try reader.datasetName()
         owner = try reader.text("owner")
         // An internal draft that has lost data blocks its bucket until it is discarded.
         draft = try reader.draftName(allowingInternal: kind == .discard)
+        draftIdentity = try reader.draftIdentity(draft)
         after = try reader.text("after")
         limit = try reader.number("limit", in: 1...Self.pageLimit) ?? Self.pageLimit
     }
@@ -215,6 +230,19 @@ extension ParameterReader {
             throw .invalid(name: "draft", value: name, expected: "a name without a leading dot")
         }
         return name
+    }
+
+    mutating func draftIdentity(_ draft: String?) throws(ParameterError) -> Int? {
+        // An unset shell variable must not remove the condition.
+        if isEmpty("draft-id") {
+            throw .invalid(
+                name: "draft-id", value: "", expected: "the draft_id of an earlier write")
+        }
+        guard let identity: Int = try number("draft-id", in: 1...Int.max) else { return nil }
+        guard draft != nil else {
+            throw .unsupported(name: "draft-id", value: "\(identity)", advice: "it requires draft")
+        }
+        return identity
     }
 
     mutating func isTemporary(_ draft: String?) throws(ParameterError) -> Bool {

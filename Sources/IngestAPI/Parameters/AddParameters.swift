@@ -143,6 +143,7 @@ package struct AddParameters: Equatable, Sendable {
         items += overrides.queryItems + pin.queryItems
         add("target", target?.path.description)
         add("draft", target?.draft)
+        add("draft-id", target?.draftIdentity?.description)
         add("temporary", target?.isTemporary ?? false, default: false)
         add("dataset-id", target?.datasetID.map { "\($0)" })
         add("if-absent", target?.addsOnly ?? false, default: false)

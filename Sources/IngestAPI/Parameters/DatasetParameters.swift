@@ -101,6 +101,8 @@ package struct CatalogParameters: Equatable, Sendable {
     /// A new name or owner.
     package let destination: String?
     package let version: String?
+    /// A removal fails unless this version is the newest; 0 requires that there is none.
+    package let expectedVersion: Int?
     /// The version that a transfer of attributes is relative to.
     package let base: String?
     /// The transfer is of amended attributes, which the receiver dates with `amendedAt`.
@@ -123,6 +125,7 @@ package struct CatalogParameters: Equatable, Sendable {
         retention = try RetentionParameters(&reader)
         destination = try reader.text("to")
         version = try reader.text("version")
+        expectedVersion = try reader.expectedVersion()
         base = try reader.text("base")
         isAmended = try reader.flag("amended") ?? false
         merges = try reader.flag("merge") ?? false

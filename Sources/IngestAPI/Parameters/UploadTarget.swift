@@ -7,6 +7,8 @@ package struct UploadTarget: Equatable, Sendable {
     package var draft: String?
     /// If the upload creates the draft, that draft is temporary.
     package var isTemporary = false
+    /// The upload fails unless `draft` exists and has this ID.
+    package var draftIdentity: Int?
     /// Without a `profile` parameter, the dataset's applies.
     package var hasProfile = false
     /// `EditTargetDocument.id`. The upload edits that dataset, even if its name has changed.
@@ -18,7 +20,7 @@ package struct UploadTarget: Equatable, Sendable {
     /// On the file that it replaces. No query expresses it.
     package var condition: EntryCondition?
 
-    static let names = ["target", "draft", "temporary", "dataset-id", "if-absent"]
+    static let names = ["target", "draft", "draft-id", "temporary", "dataset-id", "if-absent"]
 
     package init(path: DatasetPath, draft: String? = nil, hasProfile: Bool = false) {
         self.path = path
@@ -33,6 +35,7 @@ package struct UploadTarget: Equatable, Sendable {
         let text = try reader.text("target") ?? ""
         let draft = try reader.draftName()
         let isTemporary = try reader.isTemporary(draft)
+        let draftIdentity = try reader.draftIdentity(draft)
         let datasetID: Int? = try reader.number("dataset-id", in: 1...1 << 62)
         let addsOnly = try reader.flag("if-absent") ?? false
         if addsOnly, draft != nil {
@@ -60,6 +63,7 @@ package struct UploadTarget: Equatable, Sendable {
             hasProfile: items.contains { $0.name == "profile" && $0.value != "" })
         target.datasetID = datasetID
         target.isTemporary = isTemporary
+        target.draftIdentity = draftIdentity
         target.addsOnly = addsOnly
         return target
     }

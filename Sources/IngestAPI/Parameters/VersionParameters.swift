@@ -22,11 +22,7 @@ package struct VersionParameters: Equatable, Sendable {
     /// - Parameter name: Of the dataset; empty for a plain pin.
     init(_ reader: inout ParameterReader, name: String) throws(ParameterError) {
         message = try Self.text("message", &reader, isMultiline: true) ?? ""
-        // An unset shell variable must not remove the condition.
-        guard !reader.isEmpty("if-version") else {
-            throw .invalid(name: "if-version", value: "", expected: "a version number, or 0")
-        }
-        expectedVersion = try reader.number("if-version", in: 0...Int.max)
+        expectedVersion = try reader.expectedVersion()
         batch = try Self.text("batch", &reader)
         number = try reader.number("version-number", in: 1...Int.max)
         cidOptions = try Self.text("cid-options", &reader)
@@ -77,5 +73,15 @@ package struct VersionParameters: Equatable, Sendable {
             throw .invalid(name: name, value: text, expected: "text without control characters")
         }
         return text
+    }
+}
+
+extension ParameterReader {
+    mutating func expectedVersion() throws(ParameterError) -> Int? {
+        // An unset shell variable must not remove the condition.
+        guard !isEmpty("if-version") else {
+            throw .invalid(name: "if-version", value: "", expected: "a version number, or 0")
+        }
+        return try number("if-version", in: 0...Int.max)
     }
 }

@@ -2,6 +2,8 @@
 package struct AddSummary: Equatable, Sendable, Codable {
     package var dataset: String
     package var draft: String?
+    /// See `EditDocument`.
+    package var draftIdentity: Int?
     /// The version and its root are absent for a write to a draft.
     package var version: Int?
     package var root: String?
@@ -19,6 +21,7 @@ package struct AddSummary: Equatable, Sendable, Codable {
 
     private enum CodingKeys: String, CodingKey {
         case dataset, draft, version, root, url, changed, files, warning
+        case draftIdentity = "draft_id"
         case receivedBytes = "received_bytes"
         case storedBytes = "stored_bytes"
         case toleratedFailures = "tolerated_failures"
@@ -27,6 +30,7 @@ package struct AddSummary: Equatable, Sendable, Codable {
     package init(_ edit: EditDocument) {
         dataset = edit.dataset
         draft = edit.draft
+        draftIdentity = edit.draftIdentity
         version = edit.version
         root = edit.root
         changed = edit.changed

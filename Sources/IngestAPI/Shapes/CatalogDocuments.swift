@@ -174,11 +174,8 @@ package struct AddedVersion: Equatable, Sendable, Codable {
 }
 
 extension CatalogEntry {
-    /// Begins every `removalTag`. Other values of `If-Match` are ignored, as in earlier releases.
-    package static let removalTagPrefix = "\"dataset/"
-
     /// The `If-Match` of a removal. It changes with each version, and when the name is used again.
     package static func removalTag(created: WallTime, lastVersion: Int) -> String {
-        "\(removalTagPrefix)\(created)/\(lastVersion)\""
+        "\"dataset/\(created)/\(lastVersion)\""
     }
 }

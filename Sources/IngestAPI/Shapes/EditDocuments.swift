@@ -3,6 +3,8 @@ package struct EditDocument: Equatable, Sendable, Codable {
     package var dataset: String
     /// The draft that was written or committed.
     package var draft: String?
+    /// The `draft-id` for later requests. Present for a write to a draft that has not ended since.
+    package var draftIdentity: Int?
     /// The newest version afterwards. Absent for a write to a draft, and for a dry run that would
     /// create one.
     package var version: Int?
@@ -28,6 +30,7 @@ package struct EditDocument: Equatable, Sendable, Codable {
         case dataset, draft, version, root, entry, changed, added, replaced, removed, skipped,
             warning, amended
         case isDryRun = "dry_run"
+        case draftIdentity = "draft_id"
     }
 
     package init(dataset: String, draft: String? = nil, changed: Bool) {
@@ -40,6 +43,7 @@ package struct EditDocument: Equatable, Sendable, Codable {
         output += ",\"edit\":{\"changed\":\(changed),\"dry_run\":\(isDryRun)".utf8
         output += ",\"added\":\(added),\"replaced\":\(replaced),\"removed\":\(removed)".utf8
         if let version { output += ",\"version\":\(version)".utf8 }
+        if let draftIdentity { output += ",\"draft_id\":\(draftIdentity)".utf8 }
         let texts = [
             ("dataset", dataset), ("draft", draft), ("root", root), ("entry", entry),
             ("warning", warning),
@@ -110,15 +114,17 @@ package struct DraftDocument: Equatable, Sendable, Codable {
     package var bytes: UInt64 = 0
     /// `healthy`, `degraded` or `unavailable`.
     package var health: String
-    /// For `If-Match`. Releases up to 0.6.0 have neither this field nor the next.
+    /// For `draft-id`. It stays the same until the draft is committed or discarded.
     package var id: Int?
+    /// For `If-Match`, with its quotes. It changes with each write.
+    package var etag: String?
     /// Whether a commit or a discard that names no draft takes this one.
     package var isDefault: Bool?
     /// Present for a temporary draft.
     package var isTemporary: Bool?
 
     private enum CodingKeys: String, CodingKey {
-        case name, dataset, owner, created, updated, changes, bytes, health, id
+        case name, dataset, owner, created, updated, changes, bytes, health, id, etag
         case isDefault = "default"
         case isTemporary = "temporary"
         case ownerName = "owner_name"

@@ -126,6 +126,9 @@ package struct APIResponder: HTTPResponder {
     }
 
     private func run(_ route: Route, _ call: APICall) async throws -> Response {
+        if ![.get, .head, .options].contains(route.method) {
+            try Safeguard.check(call, honouring: route.safeguards)
+        }
         try route.checkAvailability(in: phase())
         // Kubo's read commands and plans use POST.
         if route.scopes.contains(.read) { ClientConnection.current?.allowCancellation() }

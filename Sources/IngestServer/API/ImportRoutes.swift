@@ -15,7 +15,7 @@ struct ImportRoutes: Sendable {
     var routes: [Route] {
         let path = APIPath.importJob("{id}")
         return [
-            catalog.route(.post, APIPath.imports, [.import], start),
+            catalog.route(.post, APIPath.imports, [.import], start).honouring(.ifVersion),
             Route(.get, APIPath.imports, scopes: [.read, .import], traits: .filtersByToken) {
                 call in
                 try .lines(await documents(for: call.token) { $0.importJobs })

@@ -190,7 +190,8 @@ package struct BodyPieces {
     /// - Throws: If the connection closes before that.
     package mutating func next() async throws -> ByteBuffer? {
         guard let piece = try await iterator.next() else {
-            guard await context.trailers() != nil else { throw ChannelError.inputClosed }
+            guard let trailers = await context.trailers() else { throw ChannelError.inputClosed }
+            try Safeguard.check(trailers: trailers)
             return nil
         }
         metrics.received(piece.readableBytes)

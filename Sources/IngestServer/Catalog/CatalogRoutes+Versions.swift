@@ -14,9 +14,10 @@ extension CatalogRoutes {
         return [
             route(
                 .get, list, Self.readers, accepting: ["removed", "limit", "after"], listVersions),
-            route(.post, list, [.ingest], addVersion),
+            route(.post, list, [.ingest], addVersion).honouring(.ifVersion),
             route(.get, one, Self.readers, accepting: [], showVersion),
-            route(.delete, one, [.manage], accepting: ["keep-for"], removeVersion),
+            route(.delete, one, [.manage], accepting: ["keep-for", "if-version"], removeVersion)
+                .honouring(.ifVersion),
             route(.post, one + "/restore", Self.writers, accepting: [], restoreVersion),
             route(.put, tag, Self.writers, accepting: ["version"], addTag),
             route(.delete, tag, [.manage], accepting: [], removeTag),
@@ -143,13 +144,17 @@ extension CatalogRoutes {
         return owner
     }
 
-    private func removeVersion(_ call: APICall, _: CatalogParameters) async throws -> Response {
+    private func removeVersion(_ call: APICall, _ parameters: CatalogParameters) async throws
+        -> Response
+    {
         let end = try await editor.end(ofUndoWindow: editor.undoWindow(of: call), for: call.token)
+        let dataset = try await datasetToRemove(call)
         let claim = try await version(
-            call.secondArgument, of: datasetToRemove(call),
-            in: end == nil ? .pinnedOrRemoved : .pinned)
+            call.secondArgument, of: dataset, in: end == nil ? .pinnedOrRemoved : .pinned)
         let document = try await document(of: claim)
-        try await editor.remove([claim], until: end)
+        try await performRemoval(
+            .removeClaims([claim.id], until: end, keeping: []), of: [claim], in: dataset,
+            for: call, parameters)
         return try .json(document.removed(until: end))
     }
 

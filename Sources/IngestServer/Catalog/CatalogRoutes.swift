@@ -38,7 +38,8 @@ struct CatalogRoutes: Sendable {
                 try await entry(of: dataset(of: call, isOwn: parameters.isOwn))
             },
             route(.post, path, Self.writers, setPolicy),
-            route(.delete, path, [.manage], accepting: ["keep-for"], remove),
+            route(.delete, path, [.manage], accepting: ["keep-for", "if-version"], remove)
+                .honouring([.ifMatch, .ifVersion]),
             route(.post, path + "/rename", Self.writers, accepting: ["to"], rename),
             route(.post, path + "/transfer", [.admin], accepting: ["to"], transfer),
             route(.post, path + "/restore", Self.writers, accepting: [], restore),
@@ -248,14 +249,13 @@ struct CatalogRoutes: Sendable {
             "no owner has the name or ID '\(text.prefix(255))'; `ingest-cli tokens ls` lists them")
     }
 
-    private func remove(_ call: APICall, _: CatalogParameters) async throws -> Response {
+    private func remove(_ call: APICall, _ parameters: CatalogParameters) async throws -> Response {
         let end = try await editor.end(ofUndoWindow: editor.undoWindow(of: call), for: call.token)
         let dataset = try await datasetToRemove(call)
-        try call.checkHasSeen(dataset)
         let claims = try await editor.allVersions(of: dataset).filter { $0.isLive || end == nil }
         let documents = try await documents(of: claims).map { $0.removed(until: end) }
-        try await editor.performRemoval(
-            [.catalog(.removeDataset(dataset.id, until: end))], of: claims)
+        try await performRemoval(
+            .removeDataset(dataset.id, until: end), of: claims, in: dataset, for: call, parameters)
         return try .lines(documents)
     }
 

@@ -23,7 +23,7 @@ struct CompatibleWriteRoutes: Sendable {
         ) { call in
             // The client always sends shard=false and has no flag to change that.
             try await forward(call, to: "/add", Self.query(of: call).filter { $0.name != "shard" })
-        }
+        }.honouring(.tree)
         let paths = [
             "/pins/{cid}", "/pins/ipfs/{cid}", "/pins/ipfs/{cid}/{path*}",
             "/pins/ipld/{cid}/{path*}",
@@ -34,7 +34,7 @@ struct CompatibleWriteRoutes: Sendable {
                     .post, path, scopes: [.ingest], freshness: .current,
                     traits: [.audited, .filtersByToken],
                     label: "/pins/{cid}"
-                ) { try .json(await pin($0).redacted(for: $0.token)) },
+                ) { try .json(await pin($0).redacted(for: $0.token)) }.honouring(.ifVersion),
                 Route(
                     .delete, path, scopes: [.admin, .manage], freshness: .current,
                     traits: [.audited, .filtersByToken],

@@ -16,7 +16,8 @@ struct DraftRoutes: Sendable {
         [
             catalog.route(.get, APIPath.drafts, CatalogRoutes.readers, list),
             catalog.route(.get, APIPath.draftChanges, CatalogRoutes.readers, changes),
-            catalog.route(.delete, APIPath.drafts, CatalogRoutes.writers, discard),
+            catalog.route(.delete, APIPath.drafts, CatalogRoutes.writers, discard)
+                .honouring([.ifMatch, .draftID]),
             catalog.route(.get, APIPath.draftShards, [.read], shards),
             DraftFilesRoute(catalog: catalog).route,
         ]
@@ -83,9 +84,8 @@ struct DraftRoutes: Sendable {
         if !draft.isTemporary {
             try Permission.remove.check(call.token, name: dataset.name, owner: dataset.owner)
         }
-        if let expected = call.expectedNumber, lost == nil, expected != draft.identity {
-            throw DatasetEditError.otherDraft(dataset: dataset.name, draft: draft.id.name)
-        }
+        let condition = try call.draftCondition(identity: parameters.draftIdentity)
+        try condition?.check(draft.writes, of: draft.id.name, in: dataset.name)
         let view = try await catalog.views.open()
         let document = try await view.read { state in
             guard !state.modes.contains(.readOnly) else { throw UploadServiceError.readOnly }
@@ -98,16 +98,18 @@ struct DraftRoutes: Sendable {
             }
         }
         // The successor of a temporary draft may need the manage scope.
-        if call.expectedNumber == nil && !draft.isTemporary || lost != nil {
+        if condition == nil && !draft.isTemporary || lost != nil {
             try await editor.drafts.writer.discard(draft.id)
         } else {
-            try await discard(exactly: draft, of: dataset)
+            try await discard(exactly: draft, of: dataset, if: condition)
         }
         return try .json(document)
     }
 
-    /// Also takes the writes that have been added since, but no successor with the same name.
-    private func discard(exactly seen: Draft, of dataset: Dataset) async throws {
+    /// Also takes the later writes that the condition admits, but no successor with the same name.
+    private func discard(exactly seen: Draft, of dataset: Dataset, if condition: DraftCondition?)
+        async throws
+    {
         var draft = seen
         while true {
             do {
@@ -118,6 +120,7 @@ struct DraftRoutes: Sendable {
                 guard draft.identity == seen.identity else {
                     throw DatasetEditError.otherDraft(dataset: dataset.name, draft: seen.id.name)
                 }
+                try condition?.check(draft.writes, of: seen.id.name, in: dataset.name)
             }
         }
     }
@@ -180,6 +183,7 @@ extension DraftDocument {
             updated: WallTime(milliseconds: draft.updatedAt.millisecondsSinceEpoch),
             health: state.census(of: draft, offline: offline).health.rawValue)
         id = draft.identity
+        etag = DraftCondition.tag(of: draft.writes)
         isTemporary = draft.isTemporary ? true : nil
         owner = dataset.owner
         ownerName = dataset.owner.flatMap(state.ownerName)

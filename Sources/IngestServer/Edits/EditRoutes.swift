@@ -17,6 +17,7 @@ struct EditRoutes: Sendable {
     var routes: [Route] {
         let edits = EditParameters.Kind.allCases.map { kind in
             catalog.route(.post, kind.route, [.ingest]) { try .json(await perform(kind, $0)) }
+                .honouring(kind.safeguards)
         }
         return edits + [
             catalog.route(.get, APIPath.editTarget, CatalogRoutes.readers.union([.import])) {
@@ -56,13 +57,12 @@ struct EditRoutes: Sendable {
         var resolved: Dataset?
         // Like an upload, a copy can create the caller's own dataset.
         if given.operation.kind != .copy || given.owner != nil {
-            let dataset = try await catalog.dataset(
-                named: given.name, for: call, requiring: .change)
+            let dataset = try await dataset(editedBy: given, for: call)
             resolved = dataset
             if given.isNewVersion {
                 try await maker.peer.versions.require(version: 6, for: "new-version")
             }
-            if given.operation == .commit {
+            if given.operation == .commit, given.draftIdentity == nil {
                 parameters.draft = given.draft ?? catalog.defaultDraft
                 parameters.draft =
                     try await hasOnlyAmendment(dataset, for: parameters)
@@ -74,29 +74,47 @@ struct EditRoutes: Sendable {
                 for: parameters, by: call.token, in: resolved, defaultCIDOptions: defaultCIDOptions)
         }
         switch given.operation {
-        case .remove(let paths):
-            return try await editor.remove(paths.map(EditPath.init), in: destination(), mode)
-                .document
+        case .remove(let named):
+            let paths = try named.map(EditPath.init)
+            var destination = try await destination()
+            try call.addEntryConditions(to: &destination, taking: paths)
+            return try await editor.remove(paths, in: destination, mode).document
         case .move(let from, let to):
             let path = try EditPath(to.destination(ofEntryNamed: from.components.last))
-            return try await editor.move(EditPath(from), to: path, in: destination(), mode).document
+            var destination = try await destination()
+            try call.addEntryConditions(to: &destination, taking: [EditPath(from)], writing: path)
+            return try await editor.move(EditPath(from), to: path, in: destination, mode).document
         case .copy(let reference, let sourceOwner, let to):
             let found = try await resolve(reference, owner: sourceOwner, for: call)
             let source = try await editor.copySource(found, for: call.token)
             let path = try EditPath(to.destination(ofEntryNamed: source.name))
-            let destination = try await destination(
+            var destination = try await destination(
                 defaultCIDOptions: given.profile == nil ? source.cidOptions : nil)
+            try call.addEntryConditions(to: &destination, writing: path)
             let outcome = try await editor.copy(source, to: path, in: destination, mode)
             return try await addingNameWarnings(to: outcome, in: destination, for: call)
         case .commit:
             var destination = try await destination()
             destination.options.request?.isNewVersion = given.isNewVersion
+            let seen = try call.draftCondition(identity: given.draftIdentity)
             guard destination.draft != nil else {
+                try seen?.check([], of: given.draft ?? catalog.defaultDraft ?? "", in: given.name)
                 return try await editor.versionAmendment(destination, mode).document
             }
             let outcome = try await editor.commit(
-                destination, skippingLost: given.skipsLost, mode, expecting: call.expectedNumber)
+                destination, skippingLost: given.skipsLost, mode, expecting: seen)
             return try await addingNameWarnings(to: outcome, in: destination, for: call)
+        }
+    }
+
+    /// A dataset that has only had a draft is deleted with it.
+    private func dataset(editedBy edit: EditParameters, for call: APICall) async throws -> Dataset {
+        do {
+            return try await catalog.dataset(named: edit.name, for: call, requiring: .change)
+        } catch let problem as Problem
+            where problem.code == .pinNotFound && edit.draftIdentity != nil
+        {
+            throw DatasetEditError.draftEnded(dataset: edit.name, draft: edit.draft ?? "")
         }
     }
 
@@ -177,6 +195,16 @@ struct EditRoutes: Sendable {
             return target
         }
         return EditTargetDocument(location, exists: false)
+    }
+}
+
+extension EditParameters.Kind {
+    fileprivate var safeguards: Safeguard.Declaration {
+        switch self {
+        case .remove, .commit: [.ifVersion, .draftID, .ifMatch]
+        case .move: [.ifVersion, .draftID, .ifMatch, .ifNoneMatch]
+        case .copy: [.ifVersion, .draftID, .ifNoneMatch]
+        }
     }
 }
 

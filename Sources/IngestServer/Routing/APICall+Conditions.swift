@@ -1,29 +1,44 @@
+import DatasetEditing
+import EditService
 import HTTPTypes
 import Hummingbird
 import IngestAPI
 import Pinset
 
 extension APICall {
-    /// The number in `If-Match`, with which a client names the version or draft that it has seen.
-    ///
-    /// Any other value is ignored, as in the releases that ignore the field.
-    var expectedNumber: Int? {
-        guard let text = request.headers[.ifMatch], text.count > 2, text.hasPrefix("\""),
-            text.hasSuffix("\"")
-        else { return nil }
-        return Int(text.dropFirst().dropLast())
+    /// The tags of `If-Match`, with which a client names the version or draft that it has seen.
+    func requiredTags() throws -> EntityTags? {
+        try EntityTags(request.headers[.ifMatch], of: "If-Match")
     }
 
-    /// Refuses a removal whose client has seen another dataset of this name, or fewer versions.
-    func checkHasSeen(_ dataset: Dataset) throws {
-        guard let seen = request.headers[.ifMatch], seen.hasPrefix(CatalogEntry.removalTagPrefix)
-        else { return }
-        let created = WallTime(milliseconds: dataset.createdAt.millisecondsSinceEpoch)
-        guard seen != CatalogEntry.removalTag(created: created, lastVersion: dataset.lastNumber)
-        else { return }
+    /// - Parameter identity: The parameter `draft-id`.
+    func draftCondition(identity: Int?) throws -> DraftCondition? {
+        DraftCondition(identity: identity, tags: try requiredTags())
+    }
+
+    /// `If-Match` applies to the paths that an edit removes or moves, and `If-None-Match` to the
+    /// path that it writes.
+    func addEntryConditions(
+        to destination: inout EditDestination, taking sources: [EditPath] = [],
+        writing target: EditPath? = nil
+    ) throws {
+        let present = try EntryCondition(ifMatch: request.headers[.ifMatch])
+        let absent = try EntryCondition(ifNoneMatch: request.headers[.ifNoneMatch])
+        for path in sources { destination.conditions.require(present, at: path) }
+        if let target { destination.conditions.require(absent, at: target) }
+    }
+
+    /// Refuses a removal whose reference no longer means the version that `If-Match` names.
+    func checkHasSeen(_ target: Resolution) throws {
+        guard let tags = try requiredTags(), !tags.isAny, !tags.lists("\"\(target.root)\"") else {
+            return
+        }
+        let number = target.claim?.version?.number
+        if let number, tags.lists("\"\(number)\"") { return }
         throw Problem(
             .versionConflict,
-            "the dataset '\(dataset.name)' has changed since the request was made; nothing was "
-                + "removed, so check `ingest-cli versions` and repeat the command")
+            "'\(target.name ?? argument)' now means \(number.map { "version \($0)" } ?? "no single version"), "
+                + "not the one that the request was made for; nothing was removed, so check "
+                + "`ingest-cli versions` and name a version")
     }
 }

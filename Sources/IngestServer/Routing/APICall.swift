@@ -59,6 +59,7 @@ struct APICall: Sendable {
                 throw Problem(.bodyTooLarge, "the body is longer than 1 MiB")
             }
         }
+        try Safeguard.check(trailers: await context.trailers() ?? [:])
         return bytes
     }
 }

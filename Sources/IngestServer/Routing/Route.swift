@@ -56,6 +56,8 @@ struct Route: Sendable {
     /// The path in metrics and in the OpenAPI description.
     let label: String
     let handler: @Sendable (APICall) async throws -> Response
+    /// A request other than a GET, HEAD or OPTIONS is refused if it has any other safeguard.
+    private(set) var safeguards: Safeguard.Declaration = []
 
     /// By default a read is `current` and served with stale state; a write is `onMiss` and is
     /// served only when the peer is ready.
@@ -75,5 +77,12 @@ struct Route: Sendable {
         self.traits = !isRead && scopes == [.admin] ? traits.union(.audited) : traits
         self.label = label ?? path.label
         self.handler = handler
+    }
+
+    /// Declares the conditions and checksums that the handler checks.
+    func honouring(_ safeguards: Safeguard.Declaration) -> Route {
+        var route = self
+        route.safeguards = safeguards
+        return route
     }
 }

@@ -119,14 +119,7 @@ extension PinRoutes {
         let window = try sparesLive ? nil : editor.undoWindow(of: call)
         let reach = try RemovalReach(of: call)
         let target = try await target(of: call, in: window == nil ? .pinnedOrRemoved : .pinned)
-        if let expected = call.expectedNumber, let name = target.name,
-            let found = target.claim?.version?.number, found != expected
-        {
-            throw Problem(
-                .versionConflict,
-                "'\(name)' now means version \(found), not the one that the request was made for; "
-                    + "nothing was removed, so check `ingest-cli versions` and name a version")
-        }
+        try call.checkHasSeen(target)
         try await editor.checkIsWritable()
         let end = try await editor.end(ofUndoWindow: window, for: call.token)
         while true {

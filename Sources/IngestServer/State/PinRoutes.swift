@@ -42,7 +42,7 @@ struct PinRoutes: Sendable {
             traits: [.audited, .filtersByToken]
         ) {
             try await removePin($0, sparesLive: true)
-        }
+        }.honouring(.ifMatch)
         // ipfs-cluster's client uses the second form.
         return reads + [deletion] + writes(at: "/pins/{cid}") + writes(at: "/pins/ipfs/{cid}")
     }
@@ -53,10 +53,10 @@ struct PinRoutes: Sendable {
         return [
             Route(.post, path, scopes: [.ingest, .manage], traits: traits, label: label) {
                 try await addPin($0)
-            },
+            }.honouring(.ifVersion),
             Route(.delete, path, scopes: [.manage], traits: traits, label: label) {
                 try await removePin($0)
-            },
+            }.honouring(.ifMatch),
             Route(
                 .post, path + "/{path*}", scopes: [.ingest, .manage], traits: traits, label: label
             ) {
@@ -98,6 +98,8 @@ struct PinRoutes: Sendable {
         } else if try call.query().contains(where: { $0.name == "fetch" && $0.value != "false" }) {
             throw Problem(.forbidden, "fetching content requires the ingest or admin scope")
         }
+        // Only a fetch checks the newest version.
+        try Safeguard.check(call, honouring: [])
         let query = try call.query().filter { $0.name != "owner" && $0.name != "fetch" }
         let parameters = try PinUpdateParameters(parsing: query, now: .now)
         let target = try await target(of: call, in: parameters.isUpdate ? .pinned : .removedFirst)

@@ -41,7 +41,7 @@ struct AddRoute: Sendable {
         var parameters = try Self.parameters(of: call, dialect)
         let headers = call.request.headers
         parameters.terms = try UploadTerms(headers)
-        try Safeguard.check(headers, of: parameters.target?.isFile == true ? .file : .tree)
+        if parameters.target?.isFile != true { try Safeguard.check(call, honouring: .tree) }
         let condition = try EntryCondition(
             ifMatch: headers[.ifMatch], ifNoneMatch: headers[.ifNoneMatch])
         parameters.target?.condition = condition
@@ -69,7 +69,6 @@ struct AddRoute: Sendable {
     /// `POST /api/v0/dag/import`.
     func importDAG(_ call: APICall) async throws -> Response {
         let parameters = try DAGImportParameters(parsing: call.query(), now: .now)
-        try Safeguard.check(call.request.headers, of: .tree)
         let declared = try DeclaredContent(headers: call.request.headers)
         let form = try form(of: call, parameters.add, followsKubo: true)
         let (id, slot) = try await admit(call)

@@ -25,27 +25,31 @@ struct BodyChecksum {
     let algorithm: Algorithm
     private let expected: [UInt8]
 
-    /// Every digest of a field whose algorithm is known.
+    /// The digests of a field whose algorithms are known. RFC 9530 lets a recipient skip the others.
     ///
-    /// - Throws: If there is none, or one is malformed, because the sender relies on it.
-    static func all(in field: DeclaredField) throws(SafeguardError) -> [BodyChecksum] {
-        let checksums = members(of: field).compactMap { name, text -> BodyChecksum?? in
-            Algorithm(named: name).map { BodyChecksum(field.name, $0, encoded: text) }
+    /// - Throws: If one of them is malformed, or the field is no checksum.
+    static func known(in field: DeclaredField) throws(SafeguardError) -> [BodyChecksum] {
+        guard DeclaredField.isChecksum(field.name) else { throw unverifiable(field.name) }
+        var checksums: [BodyChecksum] = []
+        for (name, text) in members(of: field) {
+            guard let algorithm = Algorithm(named: name) else { continue }
+            guard let checksum = BodyChecksum(field.name, algorithm, encoded: text) else {
+                throw unverifiable(field.name)
+            }
+            checksums.append(checksum)
         }
-        guard DeclaredField.isChecksum(field.name), !checksums.isEmpty,
-            checksums.allSatisfy({ $0 != nil })
-        else {
-            throw SafeguardError(
-                description: "\(field.name.prefix(80)) cannot be verified, so nothing was stored; "
-                    + "send Content-Digest: sha-256=:BASE64:, or Content-MD5 in base64")
-        }
-        return checksums.compactMap(\.self)
+        return checksums
     }
 
     /// The algorithm of a trailer, which must be chosen before its value is known.
     static func algorithm(ofTrailer name: String) -> Algorithm? {
-        guard let implied = impliedAlgorithm(of: name) else { return .sha256 }
-        return Algorithm(named: implied).flatMap { [.md5, .sha256].contains($0) ? $0 : nil }
+        impliedAlgorithm(of: name).map { Algorithm(named: $0) } ?? .sha256
+    }
+
+    static func unverifiable(_ field: String) -> SafeguardError {
+        SafeguardError(
+            description: "\(field.prefix(80)) cannot be verified, so nothing was stored; "
+                + "send Content-Digest: sha-256=:BASE64:, or Content-MD5 in base64")
     }
 
     func compare(with digest: [UInt8]) throws(SafeguardError) {
@@ -102,6 +106,8 @@ final class ContentDigests {
     deinit {
         for context in contexts.values { EVP_MD_CTX_free(context) }
     }
+
+    func computes(_ algorithm: BodyChecksum.Algorithm) -> Bool { contexts[algorithm] != nil }
 
     func append(_ bytes: UnsafeRawBufferPointer) {
         for context in contexts.values {

@@ -3,26 +3,27 @@ import IngestAPI
 
 /// Compares a body, or a part of a form, with the checksums and the length that its sender declares.
 ///
+/// The digests of all headers and trailers count as one list. At least one of them must be
+/// verifiable, and each verifiable one must match.
+///
 /// `@unchecked Sendable`: only the task that reads the body uses it.
 final class DeclaredContent: PartVerifier, @unchecked Sendable {
     private let checksums: [BodyChecksum]
+    /// Of the first checksum field, for the error if no digest is verifiable.
+    private let firstName: String?
     private let trailerNames: [String]
     private let expectedByteCount: Int?
     private let digests: ContentDigests
     private(set) var byteCount = 0
 
     init(_ fields: [DeclaredField], trailerNames: [String] = [], byteCount: Int? = nil) throws {
-        checksums = try fields.flatMap { try BodyChecksum.all(in: $0) }
+        checksums = try fields.flatMap { try BodyChecksum.known(in: $0) }
+        firstName = fields.first?.name ?? trailerNames.first
         self.trailerNames = trailerNames
         expectedByteCount = byteCount
-        let later = try trailerNames.map { name in
-            guard let algorithm = BodyChecksum.algorithm(ofTrailer: name) else {
-                throw SafeguardError(
-                    description:
-                        "the trailer \(name.prefix(80)) cannot be verified; send SHA-256 in "
-                        + "Content-Digest, or Content-MD5")
-            }
-            return algorithm
+        let later = trailerNames.compactMap(BodyChecksum.algorithm(ofTrailer:))
+        if let firstName, checksums.isEmpty, later.isEmpty {
+            throw BodyChecksum.unverifiable(firstName)
         }
         digests = ContentDigests(checksums.map(\.algorithm) + later)
     }
@@ -62,7 +63,10 @@ final class DeclaredContent: PartVerifier, @unchecked Sendable {
         where !fields.contains(where: { $0.name.lowercased() == name.lowercased() }) {
             throw Self.missingTrailer(name)
         }
-        try digests.verify(checksums + fields.flatMap { try BodyChecksum.all(in: $0) })
+        let late = try fields.flatMap { try BodyChecksum.known(in: $0) }
+        let verifiable = checksums + late.filter { digests.computes($0.algorithm) }
+        if let firstName, verifiable.isEmpty { throw BodyChecksum.unverifiable(firstName) }
+        try digests.verify(verifiable)
     }
 
     private func checkLength(_ count: Int) throws {

@@ -7,83 +7,114 @@ struct SafeguardError: CodedError {
     let description: String
 }
 
-/// A header with which a sender restricts a write. A route honours it or refuses the request (RFC 0050).
+/// A header or parameter with which a sender restricts a write. A route honours it or refuses the
+/// request (RFC 0050).
 struct Safeguard: Sendable {
-    /// The upload routes, by what they can check.
-    enum Kind: CaseIterable, Sendable {
-        /// A PUT of one file.
-        case file
-        /// A form or an archive in one request, on any route.
-        case tree
-        /// `POST /uploads`.
-        case opening
-        /// `PATCH /uploads/ID`.
-        case append
+    /// The safeguards that a route honours. `APIResponder` refuses all others before the handler runs.
+    struct Declaration: OptionSet, Sendable {
+        let rawValue: Int
 
-        var isResumable: Bool { self == .opening || self == .append }
+        static let ifMatch = Declaration(rawValue: 1 << 0)
+        static let ifNoneMatch = Declaration(rawValue: 1 << 1)
+        static let ifVersion = Declaration(rawValue: 1 << 2)
+        static let ifAbsent = Declaration(rawValue: 1 << 3)
+        static let draftID = Declaration(rawValue: 1 << 4)
+        static let checksums = Declaration(rawValue: 1 << 5)
+        static let length = Declaration(rawValue: 1 << 6)
+        /// The request belongs to a resumable upload.
+        static let resumption = Declaration(rawValue: 1 << 7)
+        static let offset = Declaration(rawValue: 1 << 8)
+
+        /// A form or an archive in one request, on any route.
+        static let tree: Declaration = [.ifVersion, .ifAbsent, .draftID, .checksums, .length]
+        /// A PUT of one file.
+        static let file = tree.union([.ifMatch, .ifNoneMatch])
+        /// `POST /uploads`.
+        static let opening: Declaration = [.ifVersion, .ifAbsent, .draftID, .length, .resumption]
+        /// `PATCH /uploads/ID`.
+        static let append: Declaration = [.length, .resumption, .offset]
     }
 
     /// A final `*` stands for any ending.
     let names: [String]
-    /// Whether the route honours this value.
-    let isHonoured: @Sendable (Kind, String) -> Bool
+    /// What a route must declare; `nil` if none can honour it.
+    var requirement: Declaration?
+    /// Whether the value only states that the request has the whole content.
+    var isTrivial: @Sendable (String) -> Bool = { _ in false }
     /// What to do after a refusal.
     let advice: String
 
-    static let all = [
+    static let headers = [
         Safeguard(
-            names: ["If-Match", "If-None-Match"], isHonoured: { request, _ in request == .file },
-            advice: "it applies to a PUT of one file to /add/NAME/PATH; otherwise use if-version"),
+            names: ["If-Match"], requirement: .ifMatch,
+            advice: "GET /openapi.yaml lists the conditions of each route, such as if-version"),
         Safeguard(
-            names: ["If-Unmodified-Since"], isHonoured: { _, _ in false },
+            names: ["If-None-Match"], requirement: .ifNoneMatch,
+            advice: "it applies to a PUT of one file, a move and a copy; otherwise use if-version"),
+        Safeguard(
+            names: ["If-Unmodified-Since"],
             advice: "use If-Match with the file's ETag, or if-version"),
         Safeguard(
-            names: DeclaredField.checksumNames, isHonoured: { request, _ in !request.isResumable },
+            names: DeclaredField.checksumNames, requirement: .checksums,
             advice:
-                "a resumable upload keeps the bytes of an interrupted request, which no checksum "
-                + "covers; use Upload-Root, or send one request to /add/NAME/PATH"),
+                "only an upload in one request, such as to /add/NAME/PATH, verifies a checksum; "
+                + "a resumable upload takes Upload-Root"),
         Safeguard(
-            names: ["Upload-Checksum", "Upload-Concat"], isHonoured: { _, _ in false },
+            names: ["Upload-Checksum", "Upload-Concat"],
             advice: "disable parallel uploads and checksums in the tus client"),
         Safeguard(
-            names: ["Upload-Root"], isHonoured: { request, _ in request.isResumable },
+            names: ["Upload-Root"], requirement: .resumption,
             advice: "use Content-Digest, or /uploads"),
         Safeguard(
-            names: ["Content-Range"], isHonoured: { _, _ in false },
+            names: ["Content-Range"],
             advice:
                 "omit Content-Range and send the whole content; /uploads resumes at an Upload-Offset"
         ),
         Safeguard(
-            names: ["Upload-Offset"],
-            isHonoured: { $0 == .append || UploadFields.byteCount($1) == 0 },
+            names: ["Upload-Offset"], requirement: .offset,
+            isTrivial: { UploadFields.byteCount($0) == 0 },
             advice: "only a PATCH of /uploads/ID continues an upload"),
         Safeguard(
-            names: ["Upload-Complete"], isHonoured: { $0.isResumable || UploadFields.isTrue($1) },
+            names: ["Upload-Complete"], requirement: .resumption,
+            isTrivial: { UploadFields.isTrue($0) },
             advice: "this route stores only complete content; /uploads takes it in parts"),
         Safeguard(
-            names: ["Upload-Incomplete"], isHonoured: { !$0.isResumable && $1 == "?0" },
+            names: ["Upload-Incomplete"], isTrivial: { $0 == "?0" },
             advice: "it is obsolete; /uploads takes Upload-Complete, as in interop version 8"),
-        Safeguard(names: ["Upload-Length"], isHonoured: { _, _ in true }, advice: ""),
+        Safeguard(names: ["Upload-Length"], requirement: .length, advice: "it applies to uploads"),
+    ]
+
+    static let parameters = [
+        Safeguard(
+            names: ["if-version"], requirement: .ifVersion,
+            advice:
+                "it applies to requests that create a version, and to the removal of a version or "
+                + "dataset below /catalog"),
+        Safeguard(
+            names: ["if-absent"], requirement: .ifAbsent,
+            advice: "it applies to uploads; a move or a copy takes If-None-Match: *"),
+        Safeguard(
+            names: ["draft-id"], requirement: .draftID,
+            advice: "it applies to a write to a draft, its commit and its discard"),
     ]
 
     /// Refuses a request that declares something which its route would ignore.
-    static func check(_ headers: HTTPFields, of request: Kind) throws(SafeguardError) {
+    static func check(_ call: APICall, honouring declared: Declaration) throws {
+        let headers = call.request.headers
         for field in headers {
             // RFC 9110, section 13.1.4, gives If-Match precedence.
             if field.name == .ifUnmodifiedSince, headers.contains(.ifMatch) { continue }
-            guard let safeguard = named(field.name.rawName),
-                !safeguard.isHonoured(request, field.value)
-            else { continue }
-            throw SafeguardError(
-                description:
-                    "\(field.name.rawName) is not supported in this request, so nothing was "
-                    + "stored; \(safeguard.advice)")
+            try named(field.name.rawName)?.check(field.name.rawName, field.value, against: declared)
+        }
+        for item in try call.query() {
+            try parameters.first { $0.names.contains(item.name) }?
+                .check(item.name, item.value ?? "", against: declared)
         }
         for name in announcedTrailers(in: headers)
-        where request.isResumable || !DeclaredField.isChecksum(name) {
+        where !declared.contains(.checksums) || !DeclaredField.isChecksum(name) {
             throw refusal(ofTrailer: name)
         }
-        try checkFraming(headers, of: request)
+        try checkFraming(headers, of: declared)
     }
 
     /// The safeguards that `Trailer` lists.
@@ -103,8 +134,20 @@ struct Safeguard: Sendable {
         }
     }
 
+    private func check(_ name: String, _ value: String, against declared: Declaration)
+        throws(SafeguardError)
+    {
+        if let requirement, declared.contains(requirement) { return }
+        // A resumable upload would not complete after the obsolete header.
+        if isTrivial(value), requirement != nil || !declared.contains(.resumption) { return }
+        throw SafeguardError(
+            description:
+                "\(name.prefix(80)) is not supported in this request, so nothing was changed; \(advice)"
+        )
+    }
+
     private static func named(_ name: String) -> Safeguard? {
-        all.first { DeclaredField.matches(name, anyOf: $0.names) }
+        headers.first { DeclaredField.matches(name, anyOf: $0.names) }
     }
 
     private static func refusal(ofTrailer name: String) -> SafeguardError {
@@ -116,11 +159,11 @@ struct Safeguard: Sendable {
     }
 
     /// HTTP/1.0 clients may end a body by closing the connection, which reads as an empty body.
-    private static func checkFraming(_ headers: HTTPFields, of request: Kind)
+    private static func checkFraming(_ headers: HTTPFields, of declared: Declaration)
         throws(SafeguardError)
     {
         let isComplete = headers[.uploadComplete].map(UploadFields.isTrue) == true
-        guard !request.isResumable || request == .opening && isComplete,
+        guard declared.contains(.checksums) || declared == .opening && isComplete,
             FormerVersionHandler.hasMarked(headers), !headers.contains(.contentLength),
             !headers.contains(.transferEncoding)
         else { return }

@@ -36,7 +36,7 @@ struct UploadRoutes: Sendable {
                 traits: [.audited, .beginsUpload, .filtersByToken]
             ) {
                 try await add.respond(to: $0, dialect: .cluster)
-            }
+            }.honouring(.file)
         }
         return toPath + [
             Route(
@@ -50,19 +50,19 @@ struct UploadRoutes: Sendable {
                 traits: [.audited, .beginsUpload, .filtersByToken]
             ) {
                 try await add.respond(to: $0, dialect: .cluster)
-            },
+            }.honouring(.tree),
             Route(
                 .post, "/api/v0/add", scopes: [.ingest], freshness: .local,
                 traits: [.audited, .beginsUpload, .kuboErrors, .filtersByToken]
             ) {
                 try await add.respond(to: $0, dialect: .kubo)
-            },
+            }.honouring(.tree),
             Route(
                 .post, "/api/v0/dag/import", scopes: [.ingest], freshness: .local,
                 traits: [.audited, .beginsUpload, .kuboErrors, .filtersByToken]
             ) {
                 try await add.importDAG($0)
-            },
+            }.honouring(.tree),
             Route(
                 .post, "/plans", scopes: [.read, .ingest], freshness: .local,
                 traits: .filtersByToken
@@ -71,7 +71,7 @@ struct UploadRoutes: Sendable {
                     let route = PlanRoute(maker: maker, monitor: monitor)
                     return try .json(await route.plan(body, call.query(), for: call.token))
                 }
-            },
+            }.honouring(.ifVersion),
         ]
     }
 
@@ -87,7 +87,7 @@ struct UploadRoutes: Sendable {
                 traits: [.audited, .beginsUpload, .forwardable, .filtersByToken]
             ) {
                 try await resumable.open($0)
-            },
+            }.honouring(.opening),
             Route(.options, "/uploads", scopes: [.read, .ingest], traits: .filtersByToken) { _ in
                 try await resumable.limits()
             },
@@ -144,7 +144,7 @@ struct UploadRoutes: Sendable {
                         channel.close(promise: nil)
                     }
                 }
-            },
+            }.honouring(.append),
             Route(
                 .delete, "/uploads/{id}", scopes: [.ingest], freshness: .current,
                 traits: [.audited, .forwardable, .filtersByToken]

@@ -44,7 +44,6 @@ struct UploadsRoute: Sendable {
     func open(_ call: APICall) async throws -> Response {
         let (request, context) = (call.request, call.context)
         let dialect = try UploadDialect(request)
-        try Safeguard.check(request.headers, of: .opening)
         try dialect.checkOpening(request)
         var opening = try opening(request, call.target, dialect)
         opening.author = call.token?.id
@@ -187,7 +186,6 @@ struct UploadsRoute: Sendable {
     /// `PATCH /uploads/{id}`.
     func append(_ call: APICall) async throws -> Response {
         let (request, context) = (call.request, call.context)
-        try Safeguard.check(request.headers, of: .append)
         return try await here(call) { id, dialect in
             guard Self.type(of: request) == dialect.patchType || !dialect.requiresPatchType(request)
             else {

@@ -66,9 +66,12 @@ package enum CatalogCommand: Equatable, Sendable {
     /// Gives some outgrown automatic policies the current choice. All but single replicas need
     /// `settled` to list the holders that are not draining. Needs cluster version 10.
     case adaptRedundancy(settled: [PeerID])
+    /// Refused unless the condition holds. Needs cluster version 10.
+    indirect case requiring(DatasetCondition, CatalogCommand)
 
     var requiredVersion: Int {
         switch self {
+        case .requiring(_, let inner): max(10, inner.requiredVersion)
         case .adaptRedundancy: 10
         case .claimRoot(_, let options, _) where options.needsVersion10: 10
         case .claimVersion(_, let options, _, _) where options.needsVersion10: 10
@@ -107,6 +110,9 @@ extension PinsetState {
             try amendAttributes(of: id, change)
         case .keepingNamesUnique(let inner):
             try checkNamesStayUnique(after: inner)
+            return try perform(inner)
+        case .requiring(let condition, let inner):
+            try check(condition)
             return try perform(inner)
         case .adaptRedundancy(let settled): adaptRedundancy(settled: settled)
         case .redate(let id, let paths, let cause): try redate(paths, of: id, at: cause)

@@ -202,6 +202,15 @@ extension PinsetState {
         return draft(DraftID(dataset: dataset.id, name: name))
     }
 
+    /// The identity of the draft that has the write of a committed upload; `nil` once it has ended.
+    package func draftIdentity(writtenBy id: UploadID) -> Int? {
+        guard let upload = upload(id), let end = upload.endedIndex,
+            let identity = draft(writtenWith: upload.options)?.identity
+        else { return nil }
+        // A successor with the same name begins with a later write.
+        return identity <= end.rawValue ? identity : nil
+    }
+
     private func planWrite(_ commit: DraftCommit, of upload: UploadRecord) throws(Refusal)
         -> DraftWrite
     {

@@ -45,6 +45,7 @@ extension CatalogCommand: WireValue {
             case .mergeAttributes(let id, let change): [41.wire, id.wire, change.wire]
             case .keepingNamesUnique(let command): [50.wire, command.wire]
             case .adaptRedundancy(let settled): [60.wire, settled.wire]
+            case .requiring(let condition, let command): [62.wire, condition.wire, command.wire]
             }
         return .array(items)
     }
@@ -90,6 +91,7 @@ extension CatalogCommand: WireValue {
         case 41: self = try .mergeAttributes(values.take(), values.take())
         case 50: self = try .keepingNamesUnique(values.take())
         case 60: self = try .adaptRedundancy(settled: values.take())
+        case 62: self = try .requiring(values.take(), values.take())
         case 30:
             self = try .lockClaims(
                 values.take(), until: values.take(),
@@ -97,6 +99,24 @@ extension CatalogCommand: WireValue {
         case let number: throw .unknownTag(what: "catalog command", tag: UInt64(number.magnitude))
         }
         try values.finish()
+    }
+}
+
+extension DatasetCondition: WireValue {
+    var wire: CBOR {
+        var fields = FieldWriter()
+        fields.put("dataset", dataset)
+        fields.put("newest", optional: newestVersion)
+        fields.put("lastNumber", optional: lastNumber)
+        return fields.wire
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var fields = try FieldReader(wire, "dataset condition")
+        try self.init(
+            fields.take("dataset"), newestVersion: fields.takeOptional("newest"),
+            lastNumber: fields.takeOptional("lastNumber"))
+        try fields.finish()
     }
 }
 

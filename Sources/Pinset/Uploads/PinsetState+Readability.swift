@@ -74,8 +74,9 @@ extension PinsetState {
         let options = upload.options
         guard passesOnStoredShards(options) else { return sharesLayers ? upload.baseLayers : [] }
         if options.request?.commitsDraft == true {
-            // The writes to the draft of an import are acknowledged only by its commit.
-            guard let draft = draft(writtenWith: options), draft.id.isImport else { return [] }
+            // The writes to a temporary draft or an import's are acknowledged only by its commit.
+            guard let draft = draft(writtenWith: options), draft.isTemporary || draft.id.isImport
+            else { return [] }
             return draft.writes.flatMap(\.layers)
         }
         // Besides its payload, an attempt holds the layers with the blocks that the payload omits.

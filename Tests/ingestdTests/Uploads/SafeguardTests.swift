@@ -6,7 +6,7 @@ import Testing
 
 struct SafeguardTests {
     private struct UploadRoute {
-        let kind: Safeguard.Kind
+        let kind: Safeguard.Declaration
         let method: HTTPRequest.Method
         let target: String
         var headers: HTTPFields = [:]
@@ -58,7 +58,7 @@ struct SafeguardTests {
         try await InProcessAPI.run { api in
             try await api.addTree(["f": "old"], "name=set")
             let car = try await api.send(.get, "/ipfs/\(api.addTree(["g": "new"]))?format=car").body
-            for name in Safeguard.all.flatMap(\.names) {
+            for name in Safeguard.headers.flatMap(\.names) {
                 let opened = try await api.send(.post, "/uploads?name=set")
                 let upload = try #require(opened.headers[.location])
                 let field = try #require(HTTPField.Name(name.replacing("*", with: "-Sha256")))
@@ -69,7 +69,7 @@ struct SafeguardTests {
                     headers[field] = value
                     let reply = try await api.send(
                         route.method, route.target, headers: headers, bytes: route.body)
-                    let isPart = route.kind.isResumable && name == "Upload-Complete"
+                    let isPart = route.kind.contains(.resumption) && name == "Upload-Complete"
                     #expect(
                         isPart ? reply.status < 300 : (400..<500).contains(reply.status),
                         "\(name) on \(route.target)")
