@@ -66,6 +66,8 @@ package enum ErrorCode: String, CaseIterable, Sendable {
     case ambiguousReference = "ambiguous-reference"
     /// An edit needs a directory where a file is, or the reverse.
     case typeConflict = "type-conflict"
+    /// An upload looks like an accident that would replace content.
+    case wouldReplace = "would-replace"
     case cidOptionsDiffer = "cid-options-differ"
     case upgradeRequired = "upgrade-required"
     case protocolVersion = "protocol-version"
@@ -96,7 +98,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .methodNotAllowed: 405
         case .notAcceptable: 406
         case .versionConflict, .versionTagged, .versionLocked, .ambiguousReference, .typeConflict,
-            .cidOptionsDiffer:
+            .wouldReplace, .cidOptionsDiffer:
             409
         case .pathConflict, .conflict, .tooFewPeers, .offsetMismatch, .uploadComplete,
             .contentChanged, .pinnedLonger, .baseBlockMissing, .upgradeRequired:
@@ -186,6 +188,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .versionLocked: "The version is locked"
         case .ambiguousReference: "The reference matches several datasets"
         case .typeConflict: "A file and a directory conflict"
+        case .wouldReplace: "The upload would replace content unintentionally"
         case .cidOptionsDiffer: "The CID options differ from the dataset's"
         case .upgradeRequired: "A newer cluster version is required"
         case .pinnedLonger: "The root is already pinned with a longer lifetime"

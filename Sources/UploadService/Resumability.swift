@@ -15,7 +15,7 @@ enum Resumability {
     private static let permanentCodes: Set<ErrorCode> = [
         .badMultipart, .badCAR, .badPath, .emptyUpload, .lengthMismatch, .contentChanged,
         .pinnedLonger, .badParameter, .uploadGone, .baseBlockMissing, .typeConflict,
-        .cidOptionsDiffer, .badRequest,
+        .wouldReplace, .cidOptionsDiffer, .badRequest,
     ]
 
     /// Whether sending the same bytes again would fail in the same way.

@@ -103,6 +103,7 @@ package final class SingleRequestUpload {
             // Only the first root has the version that the client knew about.
             request.parameters.pin.version.expectedVersion = nil
             request.parameters.pin.version.number = nil
+            request.parameters.replaces = true
             let next = try await Self.open(.random(), request, maker) {
                 try maker.makePipeline(request.parameters, $0)
             }

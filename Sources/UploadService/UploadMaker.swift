@@ -143,6 +143,8 @@ package final class UploadMaker: Sendable {
         session.mayCreatePlainPins = token?.isRestricted != true
         session.attributes = editor.drafts.reader.attributes
         session.token = token
+        session.replacementGuard = ReplacementGuard(
+            parameters, options, editor: editor, driver: peer.driver)
         session.edit = parameters.target.map {
             UploadEdit($0, allowsBase: parameters.allowsBase, plan: plan, editor: editor)
         }

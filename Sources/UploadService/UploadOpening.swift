@@ -48,6 +48,8 @@ package struct UploadOpening: Codable, Sendable {
     func parameters() throws -> AddParameters {
         var parameters = try AddParameters(parsing: QueryString.parse(query), now: openedAt)
         parameters.terms = terms ?? UploadTerms()
+        // The requester of a fetch has named the root.
+        if isLocalJob == true { parameters.replaces = true }
         return parameters
     }
 

@@ -16,6 +16,8 @@ extension UploadSession {
         let start = ContinuousClock.now
         let entry = try await content.finish()
         try entry.cid.checkIsExpected(root)
+        try await replacementGuard?.check(
+            .init(root: entry, fileCount: fileCount(of: content), lastFile: lastFile))
         if let edit {
             var result = try await put(entry, of: content, with: edit)
             result.edit = try await peer.driver.read(.applied) {
@@ -130,6 +132,11 @@ extension UploadSession {
         return newShards
     }
 
+    /// Only the client can count the files of a CAR.
+    private func fileCount(of content: any UploadContent) -> Int? {
+        content.archiveSummary != nil ? totals.fileCount : fileCount
+    }
+
     private func summary(of content: any UploadContent, root: ImportedEntry)
         -> CommitMachine.Content
     {
@@ -139,7 +146,7 @@ extension UploadSession {
         summary.reusedByteCount = (base?.reusedByteCount ?? 0) + (provenByteCount ?? 0)
         if provenByteCount != nil { summary.composition = Composition(sharesLayers: true) }
         summary.hasUnreachableBlocks = content.hasUnreachableBlocks
-        summary.fileCount = content.archiveSummary != nil ? totals.fileCount : fileCount
+        summary.fileCount = fileCount(of: content)
         if let declared = totals.contentByteCount {
             summary.contentByteCount = declared
         } else if content.archiveSummary != nil, hasBase || inherited != nil {

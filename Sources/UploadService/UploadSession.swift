@@ -31,12 +31,14 @@ final class UploadSession: BlockSink {
     let totals: AddParameters.Totals
     let log: Logger
     private(set) var fileCount = 0
+    private(set) var lastFile: ImportedEntry?
     /// Whether the client may use any block in the cluster, not only those of its base.
     var mayReadStoredBlocks = false
     /// The additional roots of a CAR become plain pins.
     var mayCreatePlainPins = true
     /// Decides which other datasets a warning may mention.
     var token: TokenRecord?
+    var replacementGuard: ReplacementGuard?
     /// Takes the root instead of a pin.
     var edit: UploadEdit?
     /// Derives the attributes of a new version. Without it, all of its files count as new.
@@ -272,7 +274,10 @@ final class UploadSession: BlockSink {
     }
 
     func entryDone(_ entry: ImportedEntry) async throws {
-        if entry.kind == .file { fileCount += 1 }
+        if entry.kind == .file {
+            fileCount += 1
+            lastFile = entry
+        }
         try report(entry, writer.allocations)
     }
 

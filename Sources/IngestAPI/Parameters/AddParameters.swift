@@ -39,6 +39,8 @@ package struct AddParameters: Equatable, Sendable {
     package var allowsBase: Bool { base != nil || reusesNewestVersion }
     /// Set if the upload edits the dataset `pin.name`.
     package var target: UploadTarget?
+    /// Permits the uploads that `WouldReplace` describes.
+    package var replaces = false
     /// Not part of the query.
     package var terms = UploadTerms()
     package var totals = Totals()
@@ -115,6 +117,7 @@ package struct AddParameters: Equatable, Sendable {
         if target?.path.endsInSlash == true, format == .unixfs { overrides.wrap = true }
         try readBase(&reader)
         try readTotals(&reader)
+        replaces = try reader.flag("replace") ?? false
         isSharded = try reader.flag("shard") ?? true
         prefersLocalPeer = try reader.flag("local") ?? false
         streamsOutput = try reader.flag("stream-channels") ?? true
@@ -151,6 +154,7 @@ package struct AddParameters: Equatable, Sendable {
         add("base-owner", baseOwner)
         add("content-size", totals.contentByteCount.map { "\($0)" })
         add("file-count", totals.fileCount.map { "\($0)" })
+        add("replace", replaces, default: false)
         add("shard", isSharded, default: true)
         add("local", prefersLocalPeer, default: false)
         add("stream-channels", streamsOutput, default: true)
@@ -168,7 +172,7 @@ package struct AddParameters: Equatable, Sendable {
             "format", "profile", "mode", "shard", "local", "stream-channels", "progress", "no-pin",
             "nocopy", "only-hash", "pin", "to-files", "trickle", "cid-base",
             "upgrade-cidv0-in-output", "base", "base-owner", "content-size", "file-count",
-            "max-expansion",
+            "max-expansion", "replace",
         ] + ImportOptions.Overrides.names + PinParameters.names + UploadTarget.names + clientOptions
 
     /// Options that act in the client, which sends them all the same. Walking directories,

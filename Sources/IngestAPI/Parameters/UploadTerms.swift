@@ -4,16 +4,21 @@
 package struct UploadTerms: Equatable, Sendable, Codable {
     package static let datasetHeader = "Upload-Dataset"
     package static let renewalHeader = "Upload-New-Terms"
+    package static let pipeHeader = "Upload-Piped"
 
     /// The ID of the dataset that the name meant when the command began.
     package var dataset: Int?
     /// The upload takes only the shards of the one that it continues, and is admitted as a new one.
     package var areNew = false
+    /// The sender did not know the length in advance, so empty content may mean a failed producer.
+    /// Optional, because the journals of releases up to 0.9.0 lack it.
+    package var isPiped: Bool?
 
     package init() {}
 
     package var headers: [(String, String)] {
         (dataset.map { [(Self.datasetHeader, "\($0)")] } ?? [])
             + (areNew ? [(Self.renewalHeader, "?1")] : [])
+            + (isPiped == true ? [(Self.pipeHeader, "?1")] : [])
     }
 }

@@ -27,7 +27,7 @@ enum FailureKind: CaseIterable, Sendable {
     case blockMissing
     case baseRemoved
     case datasetGone
-    /// Another version has come first, or a file would replace a directory.
+    /// Another version has come first, or the upload must not replace what the dataset has.
     case conflict
     /// The cluster's space or the owner's quota.
     case noSpace
@@ -63,7 +63,7 @@ enum FailureKind: CaseIterable, Sendable {
         switch error.errorCode {
         case .pinNotFound: self = isDatasetGone ? .datasetGone : .baseRemoved
         case .versionConflict: self = isDatasetGone ? .datasetGone : .conflict
-        case .typeConflict: self = .conflict
+        case .typeConflict, .wouldReplace: self = .conflict
         case .shardUnreadable: self = .shardsLost
         case .baseBlockMissing: self = .blockMissing
         case .noSpace, .quotaExceeded: self = .noSpace

@@ -44,6 +44,7 @@ paths:
         - {name: target, in: query, description: 'Put the upload at this path of the dataset instead of replacing the dataset. Below a path that ends in a slash, each top-level part keeps its name. CID options default to those of the dataset', schema: {type: string}}
         - {name: dataset-id, in: query, description: 'With a target, the id of GET /edits/target. The upload edits that dataset even after a rename, and fails if it was removed', schema: {type: integer}}
         - &ifAbsent {name: if-absent, in: query, description: 'With a target and no draft: fail with 412 if the upload would replace a file with other content', schema: {type: boolean, default: false}}
+        - &replace {name: replace, in: query, description: 'Permits what otherwise fails with would-replace: a single file in place of a directory, or content replaced by a source without files or by an empty file without a declared length', schema: {type: boolean, default: false}}
         - &draft {name: draft, in: query, description: 'Write to this draft instead of creating a version. An upload also needs a target', schema: {type: string, maxLength: 64}}
         - &temporary {name: temporary, in: query, description: 'If this write creates the draft, the ingest scope can discard it, and it expires after api.upload-lease without a write. Requires cluster version 9', schema: {type: boolean, default: false}}
         - &message {name: message, in: query, description: 'Describes the version, in at most 4096 bytes. Requires a name', schema: {type: string}}
@@ -123,6 +124,7 @@ paths:
         - *message
         - *ifVersion
         - *ifAbsent
+        - *replace
         - *batch
         - *erasure
         - *erasureMin
@@ -177,6 +179,7 @@ paths:
         - *message
         - *ifVersion
         - *ifAbsent
+        - *replace
         - *batch
         - *erasure
         - *erasureMin
@@ -410,6 +413,7 @@ paths:
         - {name: Upload-Continues, in: header, description: 'ID of an upload of the same owner. The new upload ends it and takes over its sealed shards, so that their blocks are not stored again. Needs cluster version 6', schema: {type: string}}
         - {name: Upload-Dataset, in: header, description: 'The id of GET /catalog/NAME. The upload writes to that dataset even after a rename, and fails if it was removed. POST /add takes it too', schema: {type: integer, minimum: 1}}
         - {name: Upload-New-Terms, in: header, description: 'An upload that joins or continues one with the same name inherits its dataset, its policy and its admission. With ?1, it takes only the shards', schema: {enum: ['?0', '?1']}}
+        - {name: Upload-Piped, in: header, description: '?1 if the content comes from a pipe, so that a length of zero is not deliberate. POST /add takes it too', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Blocks, in: header, description: 'About how many blocks the streams of this upload will send. Upload-Warning in the response says if the server lacks the scratch space to commit them', schema: {type: integer, minimum: 0}}
         - {name: Upload-Joins, in: header, description: 'ID of an open upload of the same owner. The new upload is a stream of it, and takes a CAR without a root. Completing a stream seals its shards, which the upload that continues the joined one takes over. Needs cluster version 7', schema: {type: string}}
         - {name: Idempotency-Key, in: header, description: Repeating a request with the same key and token returns the same upload, schema: {type: string, minLength: 1, maxLength: 256}}
@@ -652,11 +656,12 @@ paths:
       operationId: removePin
       summary: Remove a version by name, or the claims on a root by CID.
       description: >-
-        By CID an admin removes all claims, and a manage token those of its owner. The X-Pin-Claims response header
+        By CID an admin reaches all claims, and a manage token those of its owner. The X-Pin-Claims response header
         has their number, and the field claims lists them. A root and its shards are deleted with the last claim.
       security: [{token: [manage]}]
       parameters:
-        - &keepFor {name: keep-for, in: query, description: 'How long the removal can be undone, e.g. 24h, or none to delete immediately. Default: the setting api.keep-for, or else none', schema: {type: string}}
+        - &keepFor {name: keep-for, in: query, description: 'How long the removal can be undone, e.g. 24h, or none to delete immediately. Default: the setting api.keep-for, which is 24h', schema: {type: string}}
+        - &removeAll {name: all, in: query, description: 'Permits a CID that is the root of several datasets or plain pins. Otherwise the response is 409 and lists them', schema: {type: boolean, default: false}}
         - {name: If-Match, in: header, description: 'A version number in quotes. If the name means another version, the response is 409 version-conflict', schema: {type: string}}
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
   /removed-pins/{cid}:
@@ -666,6 +671,7 @@ paths:
       operationId: deleteRemovedPin
       summary: Permanently delete the removed claims on a root. Live claims stay.
       security: [{token: [manage]}]
+      parameters: [*removeAll]
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
   /pins/{cid}/recover:
     parameters: *cid
@@ -701,6 +707,7 @@ paths:
       security: [{token: [read, manage]}]
       parameters:
         - {name: removal, in: query, description: 'Lists only what a removal would take: DELETE /pins with an undo window, without one, or DELETE /removed-pins', schema: {enum: [undoable, immediate, removed]}}
+        - *removeAll
       responses: {"200": *lines, 4XX: *failure, 5XX: *unable}
   /pinning/pins:
     get:
@@ -758,6 +765,7 @@ paths:
       operationId: pinningRemove
       summary: Cancel a request. Removing its pin requires admin or manage.
       security: [{token: [ingest]}, {token: [manage]}]
+      parameters: [*removeAll]
       responses:
         "202": {description: Removed.}
         4XX: *pinningFailure
@@ -784,6 +792,7 @@ paths:
       summary: Remove the caller's pins, restorable for 24 hours.
       security: [{token: [admin]}, {token: [manage]}]
       parameters:
+        - *removeAll
         - {name: arg, in: query, schema: {type: string}}
       responses:
         "200": {description: Kubo's output., content: {application/json: {}}}
@@ -1292,7 +1301,7 @@ paths:
       parameters:
         - *editedName
         - *owner
-        - &selectedDraft {name: draft, in: query, description: 'Default: the only draft that is not temporary. A commit or a discard takes the setting api.default-draft instead, if that is set', schema: {type: string}}
+        - &selectedDraft {name: draft, in: query, description: 'Default: for a commit or a discard the setting api.default-draft, which is s3; otherwise the only draft that is not temporary', schema: {type: string}}
         - &seenDraft {name: If-Match, in: header, description: 'The id of the draft, in quotes. Another draft of that name gives 404 draft-not-found', schema: {type: string}}
       responses:
         "200":
@@ -1830,9 +1839,11 @@ paths:
     delete:
       tags: [service]
       operationId: removeToken
-      summary: Revoke a token on all peers, by ID or by name. A name also revokes the token's predecessors. Returns 409 if the name is ambiguous.
+      summary: Revoke a token on all peers, by ID or by name. Returns 409 if several valid tokens have the name.
       security: [{token: [admin]}]
-      parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+        - {name: all, in: query, description: Revokes every token with the name, schema: {type: boolean, default: false}}
       responses: {"204": {description: The token was revoked.}, 4XX: *failure, 5XX: *unable}
   /tokens/{id}/rotate:
     post:
