@@ -155,6 +155,9 @@ package struct ResolutionDocument: Equatable, Sendable, Codable {
     package var version: Int?
     /// The names of the dataset's drafts, if it has any and the version is its newest.
     package var drafts: [String]?
+    /// Present if the reference names no version, and the dataset has uncommitted S3 objects for
+    /// which no commit is scheduled.
+    package var incomplete: Bool?
 
     package init(root: String) { self.root = root }
 }

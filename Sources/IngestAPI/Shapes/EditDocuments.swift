@@ -122,11 +122,14 @@ package struct DraftDocument: Equatable, Sendable, Codable {
     package var isDefault: Bool?
     /// Present for a temporary draft.
     package var isTemporary: Bool?
+    /// Present if the draft is committed automatically, and that commit is not overdue.
+    package var isCommitScheduled: Bool?
 
     private enum CodingKeys: String, CodingKey {
         case name, dataset, owner, created, updated, changes, bytes, health, id, etag
         case isDefault = "default"
         case isTemporary = "temporary"
+        case isCommitScheduled = "commit_scheduled"
         case ownerName = "owner_name"
     }
 
