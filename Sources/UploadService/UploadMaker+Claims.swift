@@ -18,7 +18,7 @@ extension UploadMaker {
     ///
     /// - Parameters:
     ///   - owner: Replaces the token's owner. The caller must have authorized that.
-    ///   - source: A version with this root, whose attributes a new version takes.
+    ///   - source: A version with this root, whose attributes and CID options a new version takes.
     @discardableResult
     package func claim(
         _ cid: CID, _ pin: PinParameters, by token: TokenRecord?, owner: String? = nil,
@@ -26,6 +26,8 @@ extension UploadMaker {
     ) async throws -> ClaimResult {
         try await peer.versions.require(version: 3, for: "adding a stored root to a dataset")
         let now = try await beginChange()
+        let pin = try await inheritingCIDOptions(
+            pin, ofRoot: cid, source: source, by: token, owner: owner)
         let options = try await options(for: pin, by: token, owner: owner)
         guard let root = try await peer.driver.read({ $0.root(cid, seenBy: token)?.root }) else {
             throw CommandRefused(refusal: .notPinned(cid))

@@ -56,13 +56,7 @@ extension DatasetEditor {
             let other = try drafts.compactMap(\.cidOptions).first { options in
                 try version.map { try ImportOptions(recorded: options).mayProduce($0.root) } ?? true
             }
-            // A rollback pins an earlier version's root, and records no options itself.
-            let recorded =
-                version?.version?.cidOptions
-                ?? version.flatMap { newest in
-                    state.claims(on: newest.root).lazy.compactMap(\.version)
-                        .filter { $0.dataset == id }.compactMap(\.cidOptions).first
-                }
+            let recorded = version.flatMap(state.cidOptions(of:))
             return DatasetCIDOptions(
                 dataset: address.dataset, root: version?.root, recorded: own ?? recorded ?? other)
         }

@@ -25,9 +25,10 @@ extension CatalogEntry {
         if !writes.isEmpty {
             draftBytes = Int(clamping: writes.reduce(Int128(0)) { $0 + Int128($1.byteCount) })
         }
-        latest = state.version(.latest, of: dataset.id).flatMap {
-            CatalogVersion($0, in: state, with: &assessor)
-        }
+        guard let newest = state.version(.latest, of: dataset.id) else { return }
+        latest = CatalogVersion(newest, in: state, with: &assessor)
+        // The next add inherits them.
+        latest?.cidOptions = state.cidOptions(of: newest)
     }
 }
 

@@ -41,6 +41,11 @@ struct AddRoute: Sendable {
         var parameters = try Self.parameters(of: call, dialect)
         let headers = call.request.headers
         parameters.terms = try UploadTerms(headers)
+        // Kubo's clients expect Kubo's CIDs.
+        if dialect == .cluster {
+            parameters = try await maker.inheritingCIDOptions(
+                parameters, query: call.query(), by: call.token)
+        }
         if parameters.target?.isFile != true { try Safeguard.check(call, honouring: .tree) }
         let condition = try EntryCondition(
             ifMatch: headers[.ifMatch], ifNoneMatch: headers[.ifNoneMatch])

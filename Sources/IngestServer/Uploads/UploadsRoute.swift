@@ -45,7 +45,7 @@ struct UploadsRoute: Sendable {
         let (request, context) = (call.request, call.context)
         let dialect = try UploadDialect(request)
         try dialect.checkOpening(request)
-        var opening = try opening(request, call.target, dialect)
+        var opening = try await opening(call, dialect)
         opening.author = call.token?.id
         let key = try IdempotencyKey(call.request)
         try await maker.checkLog()
@@ -460,18 +460,20 @@ struct UploadsRoute: Sendable {
 
     // MARK: - Opening
 
-    private func opening(
-        _ request: Request, _ target: RequestTarget, _ dialect: UploadDialect
-    ) throws -> UploadOpening {
+    private func opening(_ call: APICall, _ dialect: UploadDialect) async throws -> UploadOpening {
+        let request = call.request
         try Self.refuseCoding(request)
         let now = WallTime.now
-        var items = try QueryString.parse(target.query)
+        var items = try QueryString.parse(call.target.query)
         if !items.contains(where: { $0.name == "filename" }),
             let name = try dialect.filename(request)
         {
             items.append(QueryItem(name: "filename", value: name))
         }
-        let parameters = try UploadParameters(parsing: items, now: now)
+        var parameters = try UploadParameters(parsing: items, now: now)
+        parameters.add.terms = try UploadTerms(request.headers)
+        parameters.add = try await maker.inheritingCIDOptions(
+            parameters.add, query: items, by: call.token)
         _ = try parameters.add.importOptions()
         var boundary: String?
         if parameters.format == .multipart {
@@ -483,7 +485,7 @@ struct UploadsRoute: Sendable {
             boundary: boundary, openedAt: now, length: try Self.length(request),
             metadata: dialect == .tus ? request.headers[.uploadMetadata] : nil,
             lease: try Self.lease(request))
-        opening.terms = try UploadTerms(request.headers)
+        opening.terms = parameters.add.terms
         opening.predecessor = try request.headers[.uploadContinues].map { "\(try Self.id($0))" }
         opening.leader = try request.headers[.uploadJoins].map { "\(try Self.id($0))" }
         let isPlainCAR = parameters.format == .car && parameters.add.base == nil

@@ -40,6 +40,17 @@ extension PinsetState {
         (catalog.claimsOfRoot[root] ?? []).compactMap(claim).sorted { $0.isNewer(than: $1) }
     }
 
+    /// The CID options of a version; `nil` for a plain pin, and if they are unknown.
+    ///
+    /// A rollback by a release up to 0.9.0 recorded none. It has those of the version that it
+    /// returned to, for as long as that exists.
+    package func cidOptions(of claim: Claim) -> String? {
+        guard let own = claim.version else { return nil }
+        guard own.cidOptions == nil, own.number > 1 else { return own.cidOptions }
+        return claims(on: claim.root).lazy.compactMap(\.version)
+            .filter { $0.dataset == own.dataset }.compactMap(\.cidOptions).first
+    }
+
     /// All claims that can be restored, newest first.
     package var removedClaims: [Claim] {
         catalog.removed.compactMap { claim($0.id) }.filter { !$0.isErased }

@@ -68,7 +68,7 @@ package actor PinFetcher {
     ///
     /// - Parameters:
     ///   - base: A root or pin name whose blocks are neither fetched nor stored again.
-    ///   - source: A version with this root, whose attributes a new version takes.
+    ///   - source: A version with this root, whose attributes and CID options a new version takes.
     ///   - replaces: Pins to remove afterwards. The caller must have authorized that.
     package func submit(
         _ root: CID, pin: PinParameters, base: String? = nil, source: Claim? = nil,
@@ -76,6 +76,7 @@ package actor PinFetcher {
     ) async throws -> FetchJob {
         try await maker.checkLog()
         try await maker.checkRoom()
+        let pin = try await maker.inheritingCIDOptions(pin, ofRoot: root, source: source, by: token)
         let options = try await maker.options(for: pin, by: token)
         let policy = options.policy
         var baseRoot: String?
