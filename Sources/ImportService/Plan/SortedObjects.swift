@@ -58,21 +58,14 @@ final class SortedObjects {
         case .omitted(let name):
             omitted.append(try EditPath(components: target.components + Self.names(in: name)))
         case .vanished(let name):
-            report.warned.add(
-                path: shown(name), reason: "it was removed or renamed during the listing")
+            skip(name, "it was removed or moved during the listing")
         case .omittedSubvolume(let name):
             let path = shown(name)
             warnings.omittedSubvolumes.add(path)
         case .changedDirectory(let name):
-            report.warned.add(
-                path: shown(name),
-                reason:
-                    "it changed during the listing, so entries that were moved from there may be missing"
-            )
+            skip(name, "what was moved out of it during the listing, if anything")
         case .object(let object): try add(object)
-        case .skipped(let name, let reason):
-            report.skipped.add(path: shown(name), reason: reason)
-            onFailure(shown(name), reason)
+        case .skipped(let name, let reason): skip(name, reason)
         case .failure(let name, let reason, let hidesOthers):
             fail(shown(name), reason)
             if hidesOthers { gap = gap ?? "\(shown(name)): \(reason)" }
@@ -127,6 +120,11 @@ final class SortedObjects {
     }
 
     func fail(_ item: PlanItem, _ reason: String) { fail(item.path.description, reason) }
+
+    private func skip(_ name: [UInt8], _ reason: String) {
+        report.skipped.add(path: shown(name), reason: reason)
+        onFailure(shown(name), reason)
+    }
 
     private func fail(_ path: String, _ reason: String) {
         report.failed.add(path: path, reason: reason)

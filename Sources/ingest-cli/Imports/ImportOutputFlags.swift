@@ -59,7 +59,7 @@ struct ImportOutputFlags: ParsableArguments {
         case .done:
             if job.failed > 0 { return CommandOutcome(.partial, "\(failed); rerun to retry") }
             guard job.skipped > 0 else { return nil }
-            return CommandOutcome(.partial, "left out \(job.skipped.counting("special file"))")
+            return CommandOutcome(.partial, "left out \(job.skipped.counting("path"))")
         case .incomplete:
             return CommandOutcome(
                 .partial,

@@ -119,6 +119,16 @@ struct ImportInputTests {
         #expect(changed == ["running"])
     }
 
+    @Test func whatMayHaveMovedDuringTheListingCountsAsLeftOut() throws {
+        let objects = try SortedObjects(
+            of: SourceURL("file:///share/"), to: DatasetPath(), cidOptions: "",
+            ignoring: IgnoreRules(),
+            scratch: ImportWorkshop.makeScratch())
+        try objects.add(.vanished(name: Array("a".utf8)))
+        try objects.add(.changedDirectory(name: Array("d".utf8)))
+        #expect(objects.report.skipped.count == 2)
+    }
+
     @Test func anIdentityHasNoSecrets() throws {
         let url = try SourceURL("http://u:p@h/a?v=1&X-Amz-Signature=2&sig=3&se=4")
         #expect(url.identity() == "http://h/a?v=1")
