@@ -797,7 +797,7 @@ class Watch:
         r = (
             self.api.request('POST', '/api/v0/pin/rm?arg=' + cid)
             if self.kubo
-            else self.api.request('DELETE', '/pins/' + cid)
+            else self.api.request('DELETE', f'/pins/{cid}?keep-for=none&all=true')
         )
         r.read()
         r.sock.close()

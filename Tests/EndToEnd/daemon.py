@@ -260,7 +260,8 @@ class Daemon:
         expect(got == content, '%s reads back as %d other bytes, not the %d uploaded', path, len(got), len(content))
 
     def unpin(self, root):
-        answer = self.api.request('DELETE', '/pins/' + root)
+        """Deletes every version and pin with this root, without an undo window."""
+        answer = self.api.request('DELETE', f'/pins/{root}?keep-for=none&all=true')
         expect(answer.status == 200, 'unpinning %s: %s', root, answer)
 
     def disagreement(self):

@@ -24,9 +24,9 @@ import Testing
             try await api.edit("/edits/move?name=d&from=dir&to=moved&draft=w")
             try await api.edit("/edits/copy?name=d&from=source/f&to=up/&draft=w")
             #expect(try await api.versionNumbers(of: "d") == [1])
-            try await api.perform(.delete, "/catalog/source")
+            try await api.perform(.delete, "/catalog/source?keep-for=none")
 
-            #expect(try await api.edit("/drafts/commit?name=d").version == 2)
+            #expect(try await api.edit("/drafts/commit?name=d&draft=w").version == 2)
             #expect((try await api.layerCount(of: "d") > 0) == isLarge)
             let files = ["moved/old": "old", "moved/new": "new", "up/1": "1", "up/f": "copied"]
             try await api.expectTree(rest.merging(files) { $1 }, in: "d")
@@ -50,9 +50,11 @@ import Testing
         try await InProcessAPI.run { api in
             try await api.addTree(["f": "1"], "name=d")
             try await api.put(["f": "1"], "name=d&target=f&draft=w")
-            #expect(try await !api.edit("/drafts/commit?name=d").changed)
+            #expect(try await !api.edit("/drafts/commit?name=d&draft=w").changed)
             #expect(try await api.versionNumbers(of: "d") == [1])
-            #expect(try await api.send(.post, "/drafts/commit?name=d").isProblem(.draftNotFound))
+            #expect(
+                try await api.send(.post, "/drafts/commit?name=d&draft=w").isProblem(.draftNotFound)
+            )
         }
     }
 
@@ -87,7 +89,7 @@ import Testing
             try await api.addTree(["a": "1", "b": "2"], "name=d")
             for target in [
                 "/edits/remove?name=d&path=a&draft=w", "/edits/move?name=d&from=b&to=c&draft=w",
-                "/drafts/commit?name=d",
+                "/drafts/commit?name=d&draft=w",
             ] {
                 let first = try await api.edit(target, key: "k")
                 #expect(try await api.edit(target, key: "k").version == first.version)
@@ -102,7 +104,7 @@ import Testing
                 try await api.put([draft: "1"], "name=d&target=/&draft=\(draft)")
             }
             #expect(
-                try await api.send(.post, "/drafts/commit?name=d").isProblem(.ambiguousReference))
+                try await api.send(.get, "/drafts/changes?name=d").isProblem(.ambiguousReference))
             try await api.edit("/drafts/commit?name=d&draft=x")
             #expect(try await api.send(.get, "/drafts?name=d").json(DraftDocument.self).name == "y")
         }
@@ -113,9 +115,10 @@ import Testing
             let writer = try await Team(api, query: "name=lab&scopes=ingest")
             let manager = try await Team(api, query: "name=lab&scopes=manage")
             _ = try await writer.store([1], "name=d&target=f&draft=w")
-            #expect(try await writer.send(.delete, "/drafts?name=d").status == 403)
+            #expect(try await writer.send(.delete, "/drafts?name=d&draft=w").status == 403)
             #expect(
-                try await manager.send(.delete, "/drafts?name=d").json(DraftDocument.self).bytes
+                try await manager.send(.delete, "/drafts?name=d&draft=w").json(DraftDocument.self)
+                    .bytes
                     == 1)
             #expect(try await writer.send(.get, "/drafts").lines(DraftDocument.self) == [])
         }

@@ -152,7 +152,7 @@ import Testing
             try await api.addTree(["later": "l"], "name=source")
             try await api.edit("/edits/copy?name=d&from=source@1/large&to=/")
             try await api.edit("/edits/copy?name=d&from=\(root)/small&to=small")
-            try await api.perform(.delete, "/catalog/source")
+            try await api.perform(.delete, "/catalog/source?keep-for=none")
             try await api.expectTree(files, in: "d", "raw-leaves=true")
         }
     }
@@ -203,7 +203,7 @@ import Testing
                 if reply.isOverQuota { break }
             }
             #expect(try await team.append([], to: upload, at: 4, isLast: true).isOverQuota)
-            try await api.perform(.delete, "/catalog/filler?owner=\(team.id)")
+            try await api.perform(.delete, "/catalog/filler?keep-for=none&owner=\(team.id)")
             #expect(try await team.append([], to: upload, at: 4, isLast: true).status == 200)
             try await api.expectTree(["f": "data"], in: "d")
         }

@@ -207,7 +207,7 @@ extension InProcessAPI {
 
     /// Removes a root without a period in which it can be restored.
     func purge(_ root: CID) async throws {
-        let reply = try await send(.delete, "/pins/\(root)")
+        let reply = try await send(.delete, "/pins/\(root)?keep-for=none&all=true")
         try #require(reply.status < 300, "\(reply.text)")
     }
 

@@ -13,7 +13,8 @@ import Testing
             try await api.perform(.delete, "/pins/scratch?keep-for=1h")
             try await api.addVersions("same", to: "archive")
             #expect(
-                try await api.send(.delete, "/pins/scratch").json(PinDocument.self).name
+                try await api.send(.delete, "/pins/scratch?keep-for=none").json(PinDocument.self)
+                    .name
                     == "scratch")
             #expect(try await api.versionNumbers(of: "archive") == [1])
             #expect(try await api.versionNumbers(of: "scratch", "removed=true") == [])
@@ -62,7 +63,7 @@ import Testing
             try await api.perform(.delete, "/pins/\(root)?keep-for=1h")
             #expect(try await api.send(.post, "/pins/\(root)").headers[.pinRestored] == "true")
             try await api.perform(.delete, "/pins/\(root)?keep-for=1h")
-            try await api.perform(.delete, "/pins/\(root)")
+            try await api.perform(.delete, "/pins/\(root)?keep-for=none")
             #expect(try await api.versionNumbers(of: "v0", "removed=true") == [])
             #expect(try await api.versionNumbers(of: "v1") == [1])
         }
@@ -89,7 +90,8 @@ import Testing
             _ = try await other.store([1], "name=b")
             #expect(try await manager.send(.delete, "/pins/\(root)").headers[.pinClaims] == "1")
             #expect(try await manager.send(.delete, "/pins/\(root)").isProblem(.pinNotFound))
-            #expect(try await api.send(.delete, "/pins/\(root)").headers[.pinClaims] == "2")
+            let all = try await api.send(.delete, "/pins/\(root)?all=true")
+            #expect(all.headers[.pinClaims] == "2")
         }
     }
 

@@ -43,7 +43,7 @@ import Testing
             let rest = try await api.send(.get, "/datasets?name=v&after=\(cursor)").lines(
                 DatasetDocument.self)
             #expect(rest.map(\.root) == [old])
-            _ = try await api.send(.delete, "/pins/\(old)").json(PinDocument.self)
+            _ = try await api.send(.delete, "/pins/\(old)?keep-for=none").json(PinDocument.self)
             let remaining = try await api.send(.get, "/datasets/v").json(DatasetDocument.self)
             #expect(remaining.uniqueBytes == remaining.storedBytes)
         }

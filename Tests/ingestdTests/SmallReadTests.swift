@@ -103,7 +103,9 @@ import Testing
             for target in targets {
                 #expect(try await guest.send(.get, "/ipfs/" + target).status == 404, "\(target)")
             }
-            #expect(try await api.send(.delete, "/catalog/other/versions/1").status == 200)
+            #expect(
+                try await api.send(.delete, "/catalog/other/versions/1?keep-for=none").status == 200
+            )
             // The block catalogue finds the blocks until the reconciler has dropped their shards.
             let store = api.daemon.peer.storage.store
             while try store.locate(CID(root)) != nil || store.locate(leaf) != nil {

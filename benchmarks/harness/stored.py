@@ -31,7 +31,7 @@ def shard_holders(daemon: Server) -> set[str]:
 def unpin(daemons: list[Server], roots: Iterable[str]) -> None:
     """Removes the roots, and waits until the disks of all daemons are empty."""
     for root in set(roots):
-        get_lines(daemons[0], f"/pins/{root}", "DELETE")
+        get_lines(daemons[0], f"/pins/{root}?keep-for=none&all=true", "DELETE")
     wait_for(
         lambda: all(get_lines(daemon, "/id")[0]["storage"]["used_bytes"] == 0 for daemon in daemons),
         "the removal of the shards",

@@ -171,7 +171,7 @@ class Sequence:
     def withdraw(self):
         if len(self._model.versions) < 2:
             return False
-        call(self._origin.api, 'DELETE', f'/catalog/{self._name}/versions/latest')
+        call(self._origin.api, 'DELETE', f'/catalog/{self._name}/versions/latest', keep_for='none')
         del self._model.versions[max(self._model.versions)]
         self._has_diverged = True
 

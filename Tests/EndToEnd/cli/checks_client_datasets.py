@@ -44,7 +44,11 @@ def datasets_with_equal_content_are_independent(bench):
         expect(after == [before], 'production changed from %s to %s', before, after)
         contents = [client.run('cat', f'{reference}/f')[0] for reference in ('production', 'production@1')]
         expect(contents == ['two', 'one'], 'wrong contents: %s', contents)
-        expect('all 2 versions and pins' in client.run('pin', 'rm', first)[1], 'the other claim is not mentioned')
+        for flags in [], ['--dry-run']:
+            error = client.run('pin', 'rm', *flags, first, status=REFUSED)[1]
+            expect('a plain pin, production@1' in error and '--all' in error, 'the refusal is %s', error)
+        removed = client.run('pin', 'rm', '--all', first)[1]
+        expect('removed production@1' in removed and 'removed a plain pin' in removed, '--all reports %s', removed)
 
 
 def versions_are_numbered_tagged_and_retained(bench):

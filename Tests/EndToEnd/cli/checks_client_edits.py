@@ -189,7 +189,11 @@ def readers_are_told_about_a_draft_until_it_is_committed(bench):
         expect(changes == ['+ added', 'M changed', '- removed'], 'wrong changes: %s', changes)
         content, note = client.run('cat', 'set/changed')
         expect(content == '1' and 'uncommitted' in note, 'before the commit: %s, %s', content, note)
-        client.run('commit', 'set')
+        for words in ['commit'], ['draft', 'discard']:
+            error = client.run(*words, 'set', status=REFUSED)[1]
+            expect("no draft 's3', only others (d)" in error, '%s without --draft: %s', words, error)
+        expect('(d)' in client.run('commit', '--if-pending', 'set')[1], '--if-pending does not name the other draft')
+        client.run('commit', '--draft', 'd', 'set')
         expect(client.run('cat', 'set/changed') == ('3', ''), 'the commit is not visible, or the note remains')
         policy = documents(client, 'dataset', 'set', 'set', '--auto-commit', '10m')[0]['policy']
         expect(policy['auto_commit_seconds'] == 600, 'wrong policy: %s', policy)

@@ -42,7 +42,7 @@ def writers_are_told_about_a_draft_that_overrides_them(bench):
                 ['put', tree / 'f', 'set/h'], ['rm', 'set/f'], ['mv', 'set/g', 'set/f'], ['cp', 'set/f', 'set/g'],
                 ['add', '--name', 'set', tree], ['pin', 'add', '--name', 'set', 'set@2']):
             expect_notice(client, "warning: 'set' has uncommitted changes in the draft 'd'", *words)
-        root = client.run('commit', '-Q', '--if-pending', 'set')[0]
+        root = client.run('commit', '-Q', '--if-pending', '--draft', 'd', 'set')[0]
         expect_notice(client, '--if-pending', 'commit', 'set', status=REFUSED)
         expect(client.run('commit', '-Q', '--if-pending', 'set') == (root, ''), 'a repeated commit differs')
         client.run('commit', '--if-pending', '--if-version', 1, 'set', status=REFUSED)
@@ -177,8 +177,8 @@ def a_commit_can_skip_a_lost_write(bench):
         client = Client(bench, daemon.start().api)
         status = ['status', 'set', '--files', '--draft', 'd']
         eventually(lambda: client.run(*status, status=(DONE, PARTIAL))[0] == './\n', 'the write is not lost')
-        expect_notice(client, '--skip-lost', 'commit', 'set', status=REFUSED)
-        expect_notice(client, '1 lost change', 'commit', '--skip-lost', 'set')
+        expect_notice(client, '--skip-lost', 'commit', '--draft', 'd', 'set', status=REFUSED)
+        expect_notice(client, '1 lost change', 'commit', '--skip-lost', '--draft', 'd', 'set')
         expect([line['name'] for line in documents(client, 'ls', 'set')] == ['b'], 'the version has other files')
 
 

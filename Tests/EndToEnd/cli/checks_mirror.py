@@ -102,7 +102,7 @@ def a_mirror_reproduces_versions_for_an_owner_of_its_own(bench):
     expect('retention' not in own.get_json('/catalog/data')['policy'], 'the retention policy was copied')
     pins = own.get_lines('/datasets?name=&owner=offsite')
     expect([pin['root'] for pin in pins] == [plain], 'its plain pins are %s', pins)
-    call(source.api, 'DELETE', '/catalog/data/versions/3')
+    call(source.api, 'DELETE', '/catalog/data/versions/3', keep_for='none')
     expect_actions({first: 'unchanged', second: 'updated'}, 'data')
     expect(history(own)[0][:2] == (4, second), 'the withdrawn version is still the newest: %s', history(own))
     source.stop()

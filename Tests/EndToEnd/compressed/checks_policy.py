@@ -131,7 +131,7 @@ def the_default_applies_to_new_datasets_and_s3_follows_the_dataset(bench):
     for number, flags in enumerate([['--no-compress'], []]):
         source = synchronize(bench.directory / f'part{number}', {'text': text(20 + number, 9000)})
         client.run('put', '--draft', 'd', *flags, source, 'drafted/')
-    client.run('commit', 'drafted')
+    client.run('commit', '--draft', 'd', 'drafted')
     expect(daemon.api.get_json('/catalog/drafted')['policy']['compress'] is False, 'the default overrides a draft')
     daemon.stop()
 

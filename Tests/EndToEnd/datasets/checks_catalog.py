@@ -46,7 +46,7 @@ def cluster_version_2_resolves_names_but_has_no_catalog(bench):
 
     expect(daemon.api.request('DELETE', '/pins/scratch?keep-for=1h').status == 200, 'the pin was not removed')
     add(daemon.api, files, name='archive')
-    answer = daemon.api.request('DELETE', '/pins/scratch')
+    answer = daemon.api.request('DELETE', '/pins/scratch?keep-for=none')
     expect(answer.status != 200, 'deleting a removed name deleted the pin that has its root now')
     expect(daemon.api.get_json('/pins/archive')['cid'] == root, 'the live pin is gone')
 

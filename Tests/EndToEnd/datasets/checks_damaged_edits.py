@@ -38,7 +38,7 @@ def edits_do_not_wait_for_repair(bench):
         put(peer.api, {'new': b'new'}, name='d', target='/')
         edit(peer.api, '/edits/move', name='d', draft='w', to='moved', **{'from': 'file-7'})
         edit(peer.api, '/edits/remove', name='d', path='file-0')
-        root = edit(peer.api, '/drafts/commit', name='d')['root']
+        root = edit(peer.api, '/drafts/commit', name='d', draft='w')['root']
         expect(1 in replica_counts(peer, root), 'the repair has completed, so the edits may have waited for it')
 
 
@@ -52,9 +52,9 @@ def a_draft_with_lost_data_is_committed(bench):
         daemon.restart()
         client = Client(bench, daemon.api)
         lose(client, daemon, damaged, b'with its run in one shard')
-        error = client.run('commit', 'd', status=REFUSED)[1]
+        error = client.run('commit', '--draft', 'w', 'd', status=REFUSED)[1]
         expect('--skip-lost' in error, 'the error is %s', error)
-        client.run('commit', 'd', '--skip-lost')
+        client.run('commit', '--draft', 'w', 'd', '--skip-lost')
         daemon.expect_reads('d/intact', b'intact')
         listed = client.run('status', 'd', '--files', status=PARTIAL)[0].split()
         expect(listed == ['damaged'], 'the lost files are %s', listed)
@@ -74,7 +74,7 @@ def a_layered_version_heals_after_the_commit_of_a_lost_write(bench):
         for name, content in ('intact', b'intact'), ('damaged', damaged):
             put(daemon.api, {name: content}, name='d', target='/', draft='w')
         lose(client, daemon, damaged)
-        client.run('commit', 'd')
+        client.run('commit', '--draft', 'w', 'd')
         client.run('rm', 'd/damaged')
         expect_healed(daemon)
 

@@ -25,7 +25,7 @@ def a_restricted_token_cannot_read_or_reuse_a_deleted_file(bench):
         archive = partial_car(first, {directory: blocks_of(daemon, first)[directory]})
         second = upload(lab, new, base='data', **SETTINGS)['cid']
         expect(lab.get(f'/ipfs/{deleted}').body == old['file-0'], 'a file of a live version cannot be read')
-        response = lab.request('DELETE', '/catalog/data/versions/1')
+        response = lab.request('DELETE', '/catalog/data/versions/1?keep-for=none')
         expect(response.status == 200, 'cannot delete the first version: %s', response)
         expect(daemon.api.get(f'/ipfs/{deleted}?root={second}').status == 200, 'the versions share no layer')
 

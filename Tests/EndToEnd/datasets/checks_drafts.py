@@ -92,7 +92,7 @@ def a_draft_survives_kills_of_a_writing_and_a_committing_peer(bench):
         drafts = stable.api.get_lines('/drafts')
         expect(len(drafts) + len(versions(stable)) == 1, 'the draft is committed in part: %s', drafts)
         if drafts:
-            edit(stable.api, '/drafts/commit', name='d')
+            edit(stable.api, '/drafts/commit', name='d', draft='w')
         writers.expect_all(writing, 'd')
         expect(versions(stable)[0]['files'] % 2 == 0, 'half of a request was committed')
         remove_everything(bench, cluster)
@@ -154,7 +154,7 @@ def drafts_survive_kills_that_race_with_pruning_and_compaction(bench):
         bench.note = f'{sum(writes)} writes, {commits} commits, {compactions} compactions, {kills} kills'
         expect(commits and compactions and kills and sum(writes), 'the race was idle: %s', bench.note)
         if race.stable.api.get_lines('/drafts'):
-            edit(race.stable.api, '/drafts/commit', name='d')
+            edit(race.stable.api, '/drafts/commit', name='d', draft='w')
         race.writers.expect_all(cluster.peers[1], 'd')
         remove_everything(bench, cluster)
         cluster.checked_states()

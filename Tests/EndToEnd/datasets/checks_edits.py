@@ -61,7 +61,7 @@ def concurrent_edits_of_a_stack_through_three_peers_all_succeed(bench):
             edit(api, '/edits/remove', name='d', path='base/%d' % number)
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             list(pool.map(work, range(4)))
-        result = edit(apis[1], '/drafts/commit', name='d')
+        result = edit(apis[1], '/drafts/commit', name='d', draft='w')
         expect(result['version'] == 10, 'the commit gave %s', result)
         for number in range(4):
             del files['base/%d' % number]
@@ -79,7 +79,7 @@ def an_erasure_coded_dataset_is_edited_with_its_policy(bench):
         put(api, {'a': content}, name='d', target='/', erasure='2+1')
         put(api, {'b': b'drafted'}, name='d', target='/', draft='w')
         edit(api, '/edits/move', name='d', to='moved', **{'from': 'a'})
-        root = edit(api, '/drafts/commit', name='d')['root']
+        root = edit(api, '/drafts/commit', name='d', draft='w')['root']
         cluster.running[1].expect_reads('d/b', b'drafted')
         cluster.running[0].kill()
         cluster.running[0].expect_reads(root + '/moved', content)

@@ -46,7 +46,7 @@ def a_rebuild_recovers_layered_versions_and_uncommitted_writes(bench):
         tree = EditedTree(bench, client)
         tree.put('edited')
         tree.put('committed', '--draft', 'old')
-        client.run('commit', 'data')
+        client.run('commit', '--draft', 'old', 'data')
         client.run('dataset', 'rm', '--now', 'data@1')
         tree.put('small', '--draft', 'new')
         tree.put('absorbed', '--draft', 'new', size=3 * MIB)
@@ -59,11 +59,11 @@ def a_rebuild_recovers_layered_versions_and_uncommitted_writes(bench):
 
         client = Client(bench, daemon.start().api)
         expect(drafts(client) == [('data', 'new'), ('unborn', 'first')], 'the drafts are %s', drafts(client))
-        client.run('commit', 'data')
+        client.run('commit', '--draft', 'new', 'data')
         client.run('prune', 'data', '--keep-last', '1', '--now')
         expect('recovery is pending' in client.run('compact', '--all', status=2)[1], 'compaction did not wait')
         tree.expect_content(client, 'copy')
-        client.run('draft', 'discard', 'unborn')
+        client.run('draft', 'discard', '--draft', 'first', 'unborn')
         client.run('dataset', 'rm', '--now', 'data')
         expect(daemon.names('shards'), 'replaced shards were deleted before the recovery was finished')
         client.run('recovery', 'finish')
@@ -77,7 +77,7 @@ def a_restore_distinguishes_two_drafts_with_one_name(bench):
         tree = EditedTree(bench, client)
         tree.put('committed', '--draft', 'job')
         run(daemon, 'backup', backup := bench.directory / 'backup')
-        client.run('commit', 'data')
+        client.run('commit', '--draft', 'job', 'data')
         tree.put('pending', '--draft', 'job')
         daemon.stop()
         forget_state(daemon)
@@ -103,7 +103,7 @@ def drains_and_conversions_cover_layers_and_drafts(bench):
         eventually(lambda: coded_shards() >= 3, 'not every layer was converted')
         client.run('dataset', 'set', 'data', '--rmin', 2, '--rmax', 2)
         eventually(lambda: coded_shards() == 0, 'not every layer was converted back')
-        client.run('commit', 'data')
+        client.run('commit', '--draft', 'd', 'data')
         tree.expect_content(client, 'copy')
 
 
@@ -121,7 +121,7 @@ def a_mirror_of_layered_versions_transfers_the_change_and_mentions_drafts(bench)
         expect(max(read.passed, written.passed) < 40_000, bench.note)
         expect_report(notices, 'uncommitted changes in draft d')
 
-        root = client.run('commit', '-Q', 'data')[0]
+        root = client.run('commit', '-Q', '--draft', 'd', 'data')[0]
         copy = remote.run('put', '-Q', tree.path / '7/pending', 'data/7/pending')[0]
         expect(copy == root, 'the same edit gives %s at the source and %s at the destination', root, copy)
 

@@ -142,7 +142,7 @@ class User:
             self._expect_contents(self._model.pinned_roots)
             self._cluster.start()
         if self._model.live:
-            self._cli('pin', 'rm', '--now', *self._model.pinned_roots)
+            self._cli('pin', 'rm', '--now', '--all', *self._model.pinned_roots)
         self._model.remove(self._model.live, is_permanent=True)
         self._record('remove everything')
         expect_in_time(lambda: [name for peer in self._cluster.peers for name in peer.names('shards')] or None)
@@ -217,13 +217,13 @@ class User:
         return self._cli('pin', 'rm', *['--now'] * is_permanent, claim.reference)
 
     def remove_root(self):
-        """A removal by CID applies to every claim."""
+        """With --all, a removal by CID applies to every claim."""
         tagged = {claim.root for claim in self._model.live if claim.tags}
         if not (roots := [root for root in self._model.pinned_roots if root not in tagged]):
             return None
         root, is_permanent = self._random.choice(roots), self._random.random() < 0.5
         self._model.remove([claim for claim in self._model.live if claim.root == root], is_permanent)
-        return self._cli('pin', 'rm', *['--now'] * is_permanent, root)
+        return self._cli('pin', 'rm', '--all', *['--now'] * is_permanent, root)
 
     def expire(self):
         if not (claim := self._version(lambda claim: not claim.tags)):

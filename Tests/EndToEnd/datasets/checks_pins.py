@@ -6,11 +6,12 @@ import hashlib
 import json
 import time
 
+from calls import call
 from catalog import mark
 from client import REFUSED, Client
 from cluster import Cluster, copies
 from daemon import CheckSkipped, eventually, expect
-from forms import Entry, add
+from forms import Entry, add, random_bytes
 from wire import API
 
 
@@ -158,7 +159,25 @@ def a_clock_jump_neither_freezes_time_nor_expires_pins(bench):
             expect(datetime.datetime.fromisoformat(pin['timestamp']).timestamp() < time.time() + 60, '%s', pin)
 
 
+def every_removal_can_be_undone_by_default(bench):
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        content = random_bytes('removed', 100_000)
+        root = add(daemon.api, [Entry('f', content)], name='data').root
+        for method, path in (
+                ('DELETE', '/catalog/data'), ('DELETE', '/catalog/data/versions/1'), ('DELETE', '/pins/data'),
+                ('DELETE', f'/pins/{root}'), ('DELETE', f'/pinning/pins/{root}'),
+                ('POST', f'/api/v0/pin/rm?arg={root}')):
+            call(daemon.api, method, path)
+            expect(not daemon.pins(), '%s %s removed nothing', method, path)
+            client.run('dataset', 'restore', 'data')
+            daemon.expect_reads('data', content)
+        call(daemon.api, 'DELETE', '/catalog/data', keep_for='none')
+        daemon.expect_empty()
+
+
 CHECKS = [
+    every_removal_can_be_undone_by_default,
     names_select_the_newest_version, only_the_owner_or_an_admin_changes_a_pin,
     car_pieces_with_one_root_keep_their_blocks, replicas_follow_updates_and_survive_a_plain_add,
     one_peer_holds_back_the_cluster_version, a_clock_jump_neither_freezes_time_nor_expires_pins]

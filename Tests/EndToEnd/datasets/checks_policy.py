@@ -44,7 +44,7 @@ def an_edit_that_raises_the_redundancy_waits_for_it(bench):
             **copies(1))
         put(peer.api, {'drafted': b'drafted'}, name='d', target='/', draft='w', **copies(2))
         policy = peer.api.get_json('/catalog/d')['policy']
-        root = edit(peer.api, '/drafts/commit', name='d')['root']
+        root = edit(peer.api, '/drafts/commit', name='d', draft='w')['root']
         expect(min(replica_counts(peer, root)) == 2, 'the commit did not wait for the second replicas')
         expect(peer.api.get_json('/catalog/d')['policy'] != policy, 'the options of the draft are not adopted')
         root = put(peer.api, {'direct': b'direct'}, name='d', target='/', **copies(3)).root
@@ -87,7 +87,7 @@ def a_long_commit_finishes_while_other_peers_edit(bench):
         edits = [pool.submit(keep_editing, peer) for peer in editors]
         try:
             eventually(lambda: len(committer.api.get_lines('/catalog/d/versions')) > 2, 'no edit succeeds')
-            edit(committer.api, '/drafts/commit', name='d')
+            edit(committer.api, '/drafts/commit', name='d', draft='w')
         finally:
             done.set()
         for future in edits:

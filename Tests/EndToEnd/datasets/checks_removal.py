@@ -221,7 +221,7 @@ class Upload:
         return True
 
     def remove(self):
-        answer = self.daemon.api.request('DELETE', '/pins/' + self.root)
+        answer = self.daemon.api.request('DELETE', f'/pins/{self.root}?keep-for=none&all=true')
         expect(answer.status in (200, 404), 'a removal: %s', answer)
         return answer.status == 200
 

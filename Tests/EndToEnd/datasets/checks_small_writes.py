@@ -32,7 +32,7 @@ def coded_writes_have_no_index_and_are_committed_from_two_fragments(bench):
             expect(len(peer.shard_paths) == len(FILES), '%s has the files %s', peer.id, peer.shard_paths)
             expect(not peer.index_paths, '%s has an index', peer.id)
         damaged.kill()
-        cluster.expect_reads(edit(committer.api, '/drafts/commit', name='d')['root'], FILES)
+        cluster.expect_reads(edit(committer.api, '/drafts/commit', name='d', draft='w')['root'], FILES)
 
 
 @mark('ci')

@@ -169,7 +169,7 @@ class Ingest:
         if root := self.roots.get('removed'):
             # From here on it may be gone.
             self.removed.add('asked')
-            self.request('DELETE', '/pins/' + root, status=(200,))
+            self.request('DELETE', f'/pins/{root}?keep-for=none', status=(200,))
             self.removed.add('removed')
 
     def open(self, name):

@@ -85,7 +85,7 @@ class AutomaticJudges(Judges):
             found = form_of(self._policy('probe'))
             expect(found == choice, 'a new dataset has %s through %s, expected %s', found, server.name, choice)
             self._comparison.expect_stored({'the probe': content}, Automatic.on(self._installation.sites, choice))
-            self._service.change('DELETE', '/catalog/probe')
+            self._service.change('DELETE', '/catalog/probe', keep_for='none')
 
     def _adopt_policy(self, dataset, is_expected):
         def find():

@@ -65,7 +65,7 @@ class Continuity:
         expect(read_tree(installation.peers[0].api, root) == files, '%s has other content', name)
         expect(len(versions := service.get(f'/catalog/{name}/versions')) == 1, 'its versions are %s', versions)
         expect_in_time(lambda: [upload for upload in service.get('/uploads') if upload['name'] == name] or None)
-        service.change('DELETE', f'/catalog/{name}')
+        service.change('DELETE', f'/catalog/{name}', keep_for='none')
         return f'{server.name} dies during an upload; {outcome or "it returns"}'
 
     def rotate_secret(self, dataset):

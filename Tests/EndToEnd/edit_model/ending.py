@@ -106,7 +106,7 @@ class Ending:
             dataset = datasets.pop(0)
             for tag in [tag for version in dataset.versions.values() for tag in version.tags]:
                 service.change('DELETE', f'/catalog/{dataset.name}/tags/{tag}')
-            service.change('DELETE', '/catalog/' + dataset.name)
+            service.change('DELETE', '/catalog/' + dataset.name, keep_for='none')
             for other in datasets:
                 self._comparison.expect_version(other, other.live[-1])
         peers = self._cluster.peers

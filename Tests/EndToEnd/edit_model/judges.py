@@ -78,7 +78,7 @@ class Judges:
             expect(added.root, 'an upload through %s failed: %s', server.name, added)
             found = server.api.get_json('/catalog/probe')['policy'].get('redundancy')
             expect(found == WIDE_CODE.description, 'the default of %s is %s', server.name, found)
-            self._comparison.service.change('DELETE', '/catalog/probe')
+            self._comparison.service.change('DELETE', '/catalog/probe', keep_for='none')
 
     def claimed_disks_may_fail(self, dataset):
         """The disks are holders of one shard, so that a claim that is too high shows."""

@@ -7,7 +7,7 @@ ONE_REPLICA = Redundancy(['--rmin', 1, '--rmax', 1], {'replicas_min': 1, 'replic
 
 
 def undo_window(is_permanent):
-    return {} if is_permanent else {'keep_for': '1h'}
+    return {'keep_for': 'none' if is_permanent else '1h'}
 
 
 class Management:

@@ -172,7 +172,7 @@ class Moves:
         root = self._service.get('/resolve', ref=name)[0]['root']
         found = self._service.tree(root)
         expect(found and found.items() <= files.items(), '%s has other content', name)
-        self._service.change('DELETE', f'/catalog/{name}')
+        self._service.change('DELETE', f'/catalog/{name}', keep_for='none')
 
     def _crowded_servers(self):
         return self._limited(list(self._installation.peers), lambda used: max(used / CROWDED_USE, used + 24 * MIB))

@@ -89,7 +89,7 @@ class Recoveries:
             expect(all(now.get(name, stamp) == stamp for name, stamp in stamps.items()), 'files were rewritten')
         entry, = self._service.get('/catalog/allocated')
         expect(server.id in str(entry['policy']), 'the allocations were not passed on: %s', entry)
-        self._service.change('DELETE', '/catalog/allocated')
+        self._service.change('DELETE', '/catalog/allocated', keep_for='none')
         return f'{server.name} loses its SSD and adopts its disks'
 
     def adopt_after_loss(self, dataset, server):
@@ -202,7 +202,7 @@ class Recoveries:
         runbook = self.recover_in_place if self._sequence.inputs.chance(0.5) else self._random.choice(runbooks)
         description = runbook(dataset)
         self._damaged = None
-        self._service.change('DELETE', f'/catalog/{name}')
+        self._service.change('DELETE', f'/catalog/{name}', keep_for='none')
         return f'lose two shards of {name}, and {description}'
 
     def _client(self):

@@ -103,7 +103,7 @@ def the_client_sends_the_shards_of_failed_disks_again(bench):
             failed = fail_holders(daemon, 4)
             passes.set()
             expect('sending their shards again' in (notices := command.end()[1]), 'the client says: %s', notices)
-            client.run('commit', '--if-pending', 'data')
+            client.run('commit', '--if-pending', '--draft', 'job', 'data')
             daemon.expect_files('data', files)
             restore(daemon, failed)
 
@@ -157,8 +157,8 @@ def a_rerun_stores_again_what_was_removed_since(bench):
     link = Link(daemon.api.port)
     client = Client(bench, API('127.0.0.1', link.port, [('Authorization', f'Bearer {token}')]))
     for words, listing, removal in (
-            (('put', '--draft', 'job', source, 'data/run'), '/drafts', '/drafts?name=data&owner=job'),
-            (('add', '--name', 'set', source), '/catalog', '/catalog/set?owner=job')):
+            (('put', '--draft', 'job', source, 'data/run'), '/drafts', '/drafts?name=data&owner=job&draft=job'),
+            (('add', '--name', 'set', source), '/catalog', '/catalog/set?owner=job&keep-for=none')):
         committed = threading.Event()
 
         def lose_result(data, committed=committed):

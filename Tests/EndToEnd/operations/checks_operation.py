@@ -220,7 +220,7 @@ def what_clients_of_ipfs_cluster_ask_is_answered(bench):
         other = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
         listed = [json.loads(line) for line in api.get('/pins?cids=%s,%s' % (root, other)).body.splitlines()]
         expect([{peer['status'] for peer in pin['peer_map'].values()} for pin in listed] == [{'sharded'}, {'unpinned'}], 'listed are %s', listed)
-        expect(api.request('DELETE', '/pins/ipfs/' + root).status == 200 and not daemon.pins(), 'it is not removed')
+        expect(api.request('DELETE', f'/pins/ipfs/{root}?keep-for=none').status == 200 and not daemon.pins(), 'it is not removed')
 
 
 @mark('ci', exclusive=True)

@@ -107,7 +107,7 @@ def remove_attributes(daemon, manifest):
     """Their shards are in no listing, so they would keep the disks from agreeing with the listed pins."""
     if 'datasets' in manifest:
         call(daemon.api, 'DELETE', '/catalog/bucket/tags/paper')
-        call(daemon.api, 'DELETE', '/catalog/bucket')
+        call(daemon.api, 'DELETE', '/catalog/bucket', keep_for='none')
 
 
 def recorded_pins(daemon):
@@ -407,11 +407,11 @@ def edit_through_each(peers, stage):
         put(api, {'drafted': name.encode()}, name='edited', target='/', draft='work', **copies(2))
         call(api, 'POST', '/pins/edited', update=True, **copies(3))
         call(api, 'POST', '/catalog/edited/rename', to=name)
-        root = call(api, 'POST', '/drafts/commit', name=name).json['root']
+        root = call(api, 'POST', '/drafts/commit', name=name, draft='work').json['root']
         for reader in peers:
             found = read_tree(reader.api, root)
             expect(found == {'first': b'first', 'drafted': name.encode()}, '%s has %s', name, found)
-        call(api, 'DELETE', f'/catalog/{name}')
+        call(api, 'DELETE', f'/catalog/{name}', keep_for='none')
 
 
 @mark('full')

@@ -111,7 +111,7 @@ class Load:
 
     def _remove(self, peer, generator):
         root, _ = self._upload(peer, generator)
-        response = peer.api.request('DELETE', '/pins/' + root)
+        response = peer.api.request('DELETE', f'/pins/{root}?keep-for=none')
         if response.status != 200:
             raise Unavailable(str(response))
         self.removed.append(root)
@@ -160,7 +160,7 @@ def a_released_cluster_upgrades_peer_by_peer_under_load(bench):
             upload.finish(cluster.peers)
         if load.edited:
             api = cluster.peers[0].api
-            found = read_tree(api, call(api, 'POST', '/drafts/commit', name='edited').json['root'])
+            found = read_tree(api, call(api, 'POST', '/drafts/commit', name='edited', draft='work').json['root'])
             lost = [path for path, content in load.edited.items() if found.get(path) != content]
             expect(not lost, 'acknowledged edits are lost: %s', lost)
         cluster.expect_agreement()

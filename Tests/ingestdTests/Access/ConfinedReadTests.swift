@@ -99,7 +99,7 @@ import Testing
             // Another dataset keeps the blocks stored.
             _ = try await api.add(["file": "text"], "name=other&" + Self.options)
             #expect(
-                try await api.send(.delete, "/catalog/own/versions/1").status == 200)
+                try await api.send(.delete, "/catalog/own/versions/1?keep-for=none").status == 200)
             #expect(try await Self.status(of: Self.cid("text"), for: guest) == 404)
         }
     }

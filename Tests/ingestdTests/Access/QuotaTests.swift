@@ -166,7 +166,7 @@ import Testing
             #expect(refused.isOverQuota == (factor > 0))
             #expect(refused.text.contains("pin rm --now") == (factor > 0))
             #expect(try await team.send(.post, "/edits/remove?name=kept&path=a").status == 200)
-            #expect(try await team.send(.delete, "/catalog/d0").status == 200)
+            #expect(try await team.send(.delete, "/catalog/d0?keep-for=none").status == 200)
             #expect(try await team.upload([2], "name=more").status == 200)
         }
     }
@@ -257,7 +257,7 @@ import Testing
             #expect(
                 charge.blockByteCount > 600_000
                     && charge.overheadByteCount > 5 * Charge.itemByteCount)
-            #expect(try await api.send(.delete, "/pins/\(root)").status == 200)
+            #expect(try await api.send(.delete, "/pins/\(root)?keep-for=none").status == 200)
             #expect(try await driver.read { $0.charge(ofOwner: owner) } == Charge())
         }
     }

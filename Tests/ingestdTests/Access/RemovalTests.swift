@@ -21,10 +21,66 @@ struct RemovalTests {
             }
             #expect(try await listed("") == ["thesis@1", "scratch@1", "old@1"])
             #expect(try await listed("?removal=removed") == ["old@1"])
-            let preview = try await listed("?removal=immediate")
+            let preview = try await listed("?removal=immediate&all=true")
             #expect(preview == ["thesis@1", "scratch@1"])
-            let removed = try await api.send(.delete, "/pins/\(root)").json(PinDocument.self)
+            let removed = try await api.send(.delete, "/pins/\(root)?all=true").json(
+                PinDocument.self)
             #expect(references(removed.claims) == preview)
+        }
+    }
+
+    @Test(arguments: ["/pins/ROOT", "/pins/ROOT?keep-for=none", "/pins/ipfs/ROOT?all=false"])
+    func theRootOfARemovedDatasetDoesNotRemoveALiveOne(path: String) async throws {
+        try await InProcessAPI.run { api in
+            let root = try await api.add(["f": "1"], "name=scratch")
+            _ = try await api.add(["f": "1"], "name=kept")
+            try await api.perform(.delete, "/catalog/scratch")
+            let reply = try await api.send(.delete, path.replacing("ROOT", with: root))
+            #expect(reply.isProblem(.ambiguousReference))
+            #expect(["kept@1", "scratch@1", "removed)", "--all"].allSatisfy(reply.text.contains))
+            #expect(try await api.references(to: root) == ["kept@1"])
+            #expect(try await api.versionNumbers(of: "scratch", "removed=true") == [1])
+        }
+    }
+
+    @Test func purgingSeveralRemovedDatasetsMustBeRequested() async throws {
+        try await InProcessAPI.run { api in
+            let root = try await api.add(["f": "1"], "name=a")
+            _ = try await api.add(["f": "1"], "name=b")
+            try await api.perform(.delete, "/pins/\(root)?all=true")
+            let path = "/removed-pins/\(root)"
+            #expect(try await api.send(.delete, path).isProblem(.ambiguousReference))
+            #expect(try await api.send(.delete, path + "?all=yes").isProblem(.badParameter))
+            let purged = try await api.send(.delete, path + "?all=true").json(PinDocument.self)
+            #expect(references(purged.claims) == ["a@1", "b@1"])
+        }
+    }
+
+    @Test(arguments: [
+        "POST /api/v0/pin/rm?arg=ROOT&", "DELETE /pinning/pins/ROOT?", "DELETE /pins/ipfs/ROOT?",
+    ])
+    func anIPFSClientRemovesADatasetWithAPinOnlyOnRequest(request: String) async throws {
+        try await InProcessAPI.run { native in
+            let root = try await native.add(["f": "1"], "name=kept")
+            _ = try await native.add(["f": "1"], "")
+            let words = request.replacing("ROOT", with: root).split(separator: " ").map(String.init)
+            let api = words[1].hasPrefix("/pins") ? native.compatible : native
+            let refused = try await api.send(
+                words[0] == "POST" ? .post : .delete, words[1] + "all=false")
+            #expect(refused.status == 409 && refused.text.contains("kept@1"))
+            #expect(try await native.references(to: root).count == 2)
+            try await api.perform(words[0] == "POST" ? .post : .delete, words[1] + "all=true")
+            #expect(try await native.references(to: root) == [])
+            try await native.perform(.post, "/catalog/kept/restore")
+            #expect(try await native.references(to: root) == ["kept@1"])
+        }
+    }
+
+    @Test func theVersionsOfOneDatasetAreRemovedTogether() async throws {
+        try await InProcessAPI.run { api in
+            let root = try await api.addVersions("1", "2", "1", to: "d")[0]
+            try await api.perform(.delete, "/pins/\(root)")
+            #expect(try await api.versionNumbers(of: "d") == [2])
         }
     }
 
@@ -44,18 +100,31 @@ struct RemovalTests {
         "DELETE /catalog/d?", "DELETE /catalog/d/versions/1?", "DELETE /pins/d@1?",
         "POST /catalog/d/prune?keep-last=1&",
     ])
-    func theSettingGivesEveryRemovalAWindow(request: String) async throws {
+    func everyRemovalHasAWindowUnlessItOrTheSettingDeclines(request: String) async throws {
         let words = request.split(separator: " ").map(String.init)
         for (setting, query, isRestorable) in [
-            ("''", "", false), ("24h", "", true), ("24h", "keep-for=none", false),
+            ("", "", true), ("", "keep-for=none", false), ("none", "", false),
+            // The value that releases up to 0.9.0 wrote into every file.
+            ("''", "", true),
         ] {
-            try await InProcessAPI.run(settings: "api:\n  keep-for: \(setting)\n") { api in
+            let settings = setting.isEmpty ? nil : "api:\n  keep-for: \(setting)\n"
+            try await InProcessAPI.run(settings: settings) { api in
                 for content in ["1", "2"] { _ = try await api.add(["f": content], "name=d") }
                 let target = query.isEmpty ? String(words[1].dropLast()) : words[1] + query
                 try await api.perform(words[0] == "POST" ? .post : .delete, target)
                 let restored = try await api.send(.post, "/catalog/d/versions/1/restore")
                 #expect((restored.status == 200) == isRestorable, "\(setting) \(query)")
             }
+        }
+    }
+
+    @Test func theDefaultWindowIsADay() async throws {
+        try await InProcessAPI.run { api in
+            try await api.addVersions("1", to: "d")
+            let earliest = WallTime.now.seconds + 86_400
+            let pin = try await api.send(.delete, "/pins/d").json(PinDocument.self)
+            let end = try #require(pin.expireAt).seconds
+            #expect((earliest...WallTime.now.seconds + 86_400).contains(end))
         }
     }
 

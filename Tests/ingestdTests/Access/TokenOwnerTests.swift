@@ -77,11 +77,16 @@ import Testing
         }
     }
 
-    @Test func revokingByNameCoversATokenAndItsPredecessors() async throws {
+    @Test func revokingSeveralTokensByNameMustBeRequested() async throws {
         try await InProcessAPI.run { api in
             _ = try await Team(api, query: "name=lab&scopes=read")
             for _ in 0..<2 { _ = try await Self.rotate("lab", "", in: api) }
-            #expect(try await api.send(.delete, "/tokens/lab").status == 204)
+            let ids = try await Self.tokens(of: api).map(\.id)
+            let refused = try await api.send(.delete, "/tokens/lab")
+            #expect(refused.isProblem(.conflict) && refused.text.contains("--all"))
+            #expect(ids.count == 3 && ids.allSatisfy(refused.text.contains))
+            #expect(try await Self.tokens(of: api).count == 3)
+            #expect(try await api.send(.delete, "/tokens/lab?all=true").status == 204)
             #expect(try await Self.tokens(of: api).isEmpty)
         }
     }
@@ -92,6 +97,8 @@ import Testing
             _ = try await Team(api, query: "name=lab&scopes=ingest")
             #expect(try await api.send(.post, "/tokens/lab/rotate").status == 409)
             #expect(try await api.send(.delete, "/tokens/lab").status == 409)
+            #expect(try await api.send(.delete, "/tokens/lab?all=true").status == 204)
+            #expect(try await Self.tokens(of: api).isEmpty)
         }
     }
 

@@ -29,7 +29,7 @@ struct VersionAttributeTests {
             let first = try await api.times(of: "same", "table", in: "data")
             try await api.put(["table": "FLAW"], "name=data&target=/")
             let flawed = try await api.times(of: "same", "table", in: "data")
-            try await api.perform(.delete, "/catalog/data/versions/2")
+            try await api.perform(.delete, "/catalog/data/versions/2?keep-for=none")
             let withdrawn = try await api.times(of: "same", "table", in: "data")
             #expect(withdrawn[0] == first[0] && withdrawn[1] >= flawed[1])
             #expect(try await api.times(of: "same", "table", in: "data--1") == first)

@@ -92,7 +92,7 @@ struct AuditRouteTests {
             try await api.perform(.post, "/catalog/old?keep-last=3")
             try await api.perform(.post, "/catalog/old/rename?to=new")
             try await api.perform(.delete, "/catalog/new/tags/t")
-            try await api.perform(.delete, "/catalog/new")
+            try await api.perform(.delete, "/catalog/new?keep-for=none")
             for name in ["old", "new"] {
                 let entries = try await api.audit("dataset=" + name)
                 #expect(

@@ -71,7 +71,7 @@ import Testing
             try await api.addTree(files, "name=d")
             for name in ["a", "b"] { try await api.put([name: name], "name=d&target=\(name)") }
             try await api.edit("/edits/move?name=d&from=many/7&to=moved&draft=w")
-            try await api.edit("/drafts/commit?name=d")
+            try await api.edit("/drafts/commit?name=d&draft=w")
 
             let root = try CID(await api.newestVersion(of: "d").pin.root)
             let state = try await api.daemon.peer.driver.read { $0 }

@@ -152,7 +152,7 @@ private struct DamageTrial {
         if listed == [""] {
             // Without its root directory, a version has no path that could be kept.
             #expect(lost.count == files.count, "\(name)")
-            try await api.perform(.delete, "/catalog/\(name)")
+            try await api.perform(.delete, "/catalog/\(name)?keep-for=none")
             return lost.count
         }
         // A directory whose node is lost stands for its files, whose names are unknown.
@@ -171,7 +171,7 @@ private struct DamageTrial {
             try await wipe(file)
         }
         #expect(try await unreadable(of: files) == lost, "\(name)")
-        try await api.perform(.delete, "/catalog/\(name)")
+        try await api.perform(.delete, "/catalog/\(name)?keep-for=none")
         return lost.count
     }
 

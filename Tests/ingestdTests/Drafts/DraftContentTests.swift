@@ -57,7 +57,7 @@ import Testing
             }
             #expect(try await api.send(.get, "/drafts/content/kept?name=d").text == "kept")
             #expect(try await api.send(.get, "/drafts/content?name=d").isProblem(.badRequest))
-            try await api.perform(.delete, "/drafts?name=d")
+            try await api.perform(.delete, "/drafts?name=d&draft=w")
             #expect(try await api.send(.get, target).isProblem(.draftNotFound))
         }
     }

@@ -38,10 +38,14 @@ struct NamedTargetTests {
     }
 
     @Test func theDefaultDraftSparesThoseOfJobs() async throws {
-        try await InProcessAPI.run(settings: "api:\n  default-draft: s3\n") { api in
+        try await InProcessAPI.run { api in
             _ = try await api.put(["a": "job"], "name=data&target=/&draft=job")
-            #expect(try await api.send(.delete, "/drafts?name=data").status == 404)
-            #expect(try await api.send(.post, "/drafts/commit?name=data").status == 404)
+            for reply in [
+                try await api.send(.delete, "/drafts?name=data"),
+                try await api.send(.post, "/drafts/commit?name=data"),
+            ] {
+                #expect(reply.isProblem(.draftNotFound) && reply.text.contains("only others (job)"))
+            }
             _ = try await api.put(["b": "bucket"], "name=data&target=/&draft=s3")
             let listed = try await api.send(.get, "/drafts").lines(DraftDocument.self)
             #expect(listed.map(\.isDefault) == [false, true])

@@ -42,8 +42,9 @@ struct TemporaryDraftRouteTests {
         }
     }
 
-    @Test func aCommitWithoutANameSparesTemporaryDrafts() async throws {
-        try await InProcessAPI.run { api in
+    @Test func withoutADefaultDraftACommitSparesTemporaryOnes() async throws {
+        let settings = "# ingestd-format: 2\napi:\n  default-draft: ''\n"
+        try await InProcessAPI.run(settings: settings) { api in
             try await api.put(["a": "1"], "name=d&target=/&draft=job&temporary=true")
             #expect(try await api.send(.post, "/drafts/commit?name=d").isProblem(.draftNotFound))
             try await api.put(["b": "2"], "name=d&target=/&draft=work")
@@ -62,7 +63,7 @@ struct TemporaryDraftRouteTests {
             #expect(removal.text.contains("draft discard NAME --draft job"))
             let discard = try await api.send(.delete, "/drafts?name=d")
             #expect(discard.isProblem(.draftNotFound))
-            #expect(discard.text.contains("only temporary drafts (job)"))
+            #expect(discard.text.contains("only others (job)"))
         }
     }
 

@@ -66,7 +66,7 @@ def test_zarr_reads_no_zeros_from_a_removed_version(admin, fs, name):
         zarr.create_array(f'ingestd://{name}/a', data=numpy.full(4, 7), chunks=(2,))
     array = zarr.open_array(f'ingestd://{name}@1/a', mode='r')
     fs.pipe(f'{name}/later', b'')
-    admin('DELETE', f'/catalog/{name}/versions/1?owner=lab')
+    admin('DELETE', f'/catalog/{name}/versions/1?owner=lab&keep-for=none')
     with pytest.raises(OSError, match='no version 1'):
         array[:]
 

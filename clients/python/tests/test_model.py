@@ -236,7 +236,7 @@ class Example:
     def prune(self):
         self.top = f'{self.dataset}@1'
         self.fs.pipe(f'{self.dataset}/later', b'')
-        self.after(lambda: self.admin('DELETE', f'/catalog/{self.dataset}/versions/1?owner=lab'), READS)
+        self.after(lambda: self.admin('DELETE', f'/catalog/{self.dataset}/versions/1?owner=lab&keep-for=none'), READS)
 
     def rename(self):
         request = f'/catalog/{self.dataset}/rename?owner=lab&to={self.dataset}-2'
