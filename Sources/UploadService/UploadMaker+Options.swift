@@ -11,7 +11,8 @@ extension UploadMaker {
     /// - Parameters:
     ///   - token: `nil` without access control.
     ///   - owner: Replaces the token's owner. The caller must have authorized that.
-    ///   - isHypothetical: The cluster need not have enough servers for the erasure code.
+    ///   - isHypothetical: The cluster need not have enough servers for the erasure code, and the
+    ///     token need not be allowed to lower the dataset's redundancy.
     package func options(
         for parameters: AddParameters, by token: TokenRecord?, owner: String? = nil,
         isHypothetical: Bool = false
@@ -31,7 +32,8 @@ extension UploadMaker {
         let options = try await refusing {
             try await peer.driver.read(.applied) { state in
                 let options = try self.options(
-                    for: parameters, author: token?.id, owner: owner ?? token?.owner, in: state)
+                    for: parameters, author: token?.id, owner: owner ?? token?.owner,
+                    mayLower: isHypothetical || token?.mayLowerRedundancy != false, in: state)
                 try state.checkRequest(of: options)
                 return options
             }
@@ -67,7 +69,8 @@ extension UploadMaker {
     }
 
     private func options(
-        for parameters: AddParameters, author: String?, owner: String?, in state: PinsetState
+        for parameters: AddParameters, author: String?, owner: String?, mayLower: Bool,
+        in state: PinsetState
     ) throws -> UploadOptions {
         let pin = parameters.pin
         var options = UploadOptions(
@@ -109,8 +112,10 @@ extension UploadMaker {
         request.isEdit = parameters.target != nil && state.clusterVersion >= 4
         request.refusesWeakerPlacement = refusesWeakerPlacement && state.clusterVersion >= 8
         request.keepsNamesUnique = !pin.name.isEmpty && names.applies(in: state)
+        request.keepsRedundancy = !mayLower && pin.setsPolicy && state.clusterVersion >= 10
         options.request = request
         options = state.bindingDataset(options)
+        if request.keepsRedundancy { try state.checkKeepsRedundancy(writingWith: options) }
         if parameters.target?.draft != nil {
             options = state.deferringOptions(options, intent: intent(of: pin, by: nil))
         }
@@ -143,6 +148,13 @@ extension UploadMaker {
         } catch let refusal as Refusal {
             throw CommandRefused(refusal: refusal)
         }
+    }
+}
+
+extension PinParameters {
+    fileprivate var setsPolicy: Bool {
+        erasure != nil || replication.isAutomatic || replication.minimum != 0
+            || replication.maximum != 0 || setsAllocations
     }
 }
 

@@ -7,12 +7,17 @@ package struct TokenParameters: Equatable, Sendable {
     package let expireAt: WallTime?
     /// Bytes of what may be stored with it.
     package let quota: Int?
+    /// The request has `quota=none`.
+    package let removesQuota: Bool
     /// Patterns of the dataset names that the token is restricted to.
     package let datasets: [String]
     /// Patterns of further dataset names, which the token can only read.
     package let readDatasets: [String]
     /// The URL prefixes that the token may import from.
     package let sources: [String]
+
+    /// The value of `quota` that removes the owner's quota.
+    package static let noQuota = "none"
 
     private static let sourceLimit = 64
     private static let repeatable = ["dataset", "read-dataset", "source"]
@@ -36,6 +41,7 @@ package struct TokenParameters: Equatable, Sendable {
                 "read-dataset", "these scopes", advice: "a read-only pattern needs the scope read")
         }
         expireAt = try Expiry(&reader, now: now)?.end(ofBeginning: now)
+        removesQuota = reader.take("quota", ifValueIs: Self.noQuota)
         quota = try reader.size("quota", in: 0...Int.max)
         sources = try Self.sources(
             items.filter { $0.name == "source" }.map { $0.value ?? "" }, scopes: scopes)

@@ -178,6 +178,11 @@ struct CatalogRoutes: Sendable {
         let dataset = try await dataset(of: call, requiring: needsManage ? .remove : .change)
         var change = DatasetChange()
         change.pin = try await editor.change(from: parameters.update)
+        if call.token?.mayLowerRedundancy == false,
+            change.pin.setsRedundancy || change.pin.allocations != nil
+        {
+            change.keepsRedundancy = try await driver.read { $0.clusterVersion >= 10 }
+        }
         change.shardLimitByteCount = parameters.shardByteLimit
         change.compresses = parameters.compress
         if let compresses = change.compresses {

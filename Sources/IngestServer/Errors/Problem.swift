@@ -240,7 +240,7 @@ extension CatalogRefusal {
         case .cidOptionsDiffer: .cidOptionsDiffer
         case .unknownTag: .pinNotFound
         case .unknownToken: .notFound
-        case .needsManageScope: .forbidden
+        case .needsManageScope, .lowersRedundancy: .forbidden
         }
     }
 }

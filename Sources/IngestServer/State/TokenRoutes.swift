@@ -65,21 +65,27 @@ struct TokenRoutes: Sendable {
         if !parameters.label.isEmpty {
             try await versions.require(version: 4, for: "a token label")
         }
+        if parameters.removesQuota {
+            try await versions.require(version: 10, for: "removing a quota")
+        }
+        // Before cluster version 10, the state can take a token without a quota for its removal.
+        let keptQuota = try await driver.read {
+            $0.clusterVersion < 10 ? $0.owner(named: parameters.name)?.quotaByteCount : nil
+        }
         let secret = Self.makeSecret()
         var token = TokenRecord(
             secret, name: parameters.name, scopes: Set(scopes),
-            end: parameters.expireAt.map { LogTime($0) }, quotaByteCount: parameters.quota)
+            end: parameters.expireAt.map { LogTime($0) },
+            quotaByteCount: parameters.quota ?? keptQuota)
+        token.removesQuota = parameters.removesQuota
         token.label = parameters.label
         token.datasets = parameters.datasets.map(NamePattern.init)
         token.readDatasets = parameters.readDatasets.map(NamePattern.init)
         token.sources = parameters.sources
-        let quota = try await driver.read { $0.owner(named: parameters.name)?.quotaByteCount }
         try await driver.perform(.addToken(token))
         // The token may have changed its owner's quota.
         await facts.record()
-        var result = try await document(ofNew: token, secret: secret)
-        if result.quotaBytes == nil { result.liftedQuotaBytes = quota.map { UInt64($0) } }
-        return result
+        return try await document(ofNew: token, secret: secret)
     }
 
     /// Unless the request specifies an expiry, the successor expires when the token would have.

@@ -63,6 +63,9 @@ extension TokenRecord {
         isAdmin || scopes.contains(.manage) && mayChange(name: name, owner: owner)
     }
 
+    /// Whether the token may lower the redundancy of what it may change.
+    package var mayLowerRedundancy: Bool { isAdmin || scopes.contains(.manage) }
+
     /// Whether the token may continue or abort an upload or a fetch of `owner`.
     package func mayControl(ownedBy owner: String?) -> Bool { isAdmin || owner == self.owner }
 

@@ -72,15 +72,16 @@ extension PinsetState {
         return tokens[id]?.quotaByteCount
     }
 
-    /// Gives a new token the owner of its name. Without a quota of its own it keeps the owner's,
-    /// unless all of the owner's tokens have ended.
+    /// Gives a new token the owner of its name, whose quota stays unless the token sets or removes
+    /// it. Before cluster version 10, it also ended if all of the owner's tokens had.
     mutating func assignOwner(of token: TokenRecord) {
         guard !token.name.isEmpty else { return }
         var record = owner(named: token.name) ?? newOwner(named: token.name, token: token.id)
         let isInUse =
             record.hasLostTokens
             || record.tokens.contains { tokens[$0]?.isValid(at: logTime) == true }
-        if token.quotaByteCount != nil || !isInUse && record.quotaByteCount != nil {
+        let removesQuota = clusterVersion >= 10 ? token.removesQuota : !isInUse
+        if token.quotaByteCount != nil || removesQuota && record.quotaByteCount != nil {
             record.quotaByteCount = token.quotaByteCount
             if clusterVersion >= 5 { record.quotaPosition = appliedIndex }
         }

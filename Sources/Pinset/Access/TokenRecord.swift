@@ -25,6 +25,8 @@ package struct TokenRecord: Equatable, Sendable {
     package internal(set) var removedAt: LogTime?
     /// Bytes of what may be stored with it; `nil` for no limit.
     package var quotaByteCount: Int?
+    /// Adding it removes its owner's quota. Needs cluster version 10.
+    package var removesQuota = false
     /// The names of the datasets to which its scopes apply. Without any pattern here or in
     /// `readDatasets`, they apply to all.
     package var datasets: [NamePattern] = []

@@ -57,6 +57,7 @@ extension PinsetState {
             details.put("read_datasets", list: new.readDatasets.map(\.text))
             details.put("sources", list: new.sources)
             details.put("quota", new.quotaByteCount)
+            if new.removesQuota { details.put("quota", "none") }
         }
         return AuditedChange(
             action: old == nil

@@ -78,6 +78,7 @@ package enum CatalogCommand: Equatable, Sendable {
         case .openAndReserve(_, let options, _) where options.needsVersion10: 10
         case .updateClaims(_, let change, _) where change.isAutomatic: 10
         case .changeDataset(_, let change) where change.pin.isAutomatic: 10
+        case .changeDataset(_, let change) where change.keepsRedundancy: 10
         case .claimRoot(_, let options, _), .openAndReserve(_, let options, _):
             max(options.compresses ? 4 : 3, options.request?.requiredVersion ?? 3)
         case .keepingNamesUnique(let inner): max(9, inner.requiredVersion)

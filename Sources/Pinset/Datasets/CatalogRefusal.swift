@@ -20,6 +20,7 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
     case tooLong(field: String, byteCount: Int, limit: Int)
     /// The change could delete data, which the caller may not do.
     case needsManageScope(reference: String)
+    case lowersRedundancy(reference: String)
     case unknownToken(String)
     case restrictedAdmin
     /// The draft or the version below it is no longer as the proposer had read it.
@@ -75,13 +76,17 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
                 + "multipart uploads; choose another name, or rename or delete that dataset"
         case .nameOfOtherOwner(let name, _):
             "another owner has the dataset '\(name)', and cluster.unique-names allows no second one; "
-                + "choose another name, or use a token of that owner"
+                + "choose another name, use a token of that owner, or have an admin run "
+                + "`ingest-cli dataset transfer`"
         case .needsName: "this applies only to a version of a dataset; specify a name"
         case .tooLong(let field, let byteCount, let limit):
             "the \(field) has \(byteCount) bytes, but the limit is \(limit); shorten it"
         case .needsManageScope(let reference):
             "this change can shorten the lifetime of \(reference); use a token with the manage or "
                 + "admin scope"
+        case .lowersRedundancy(let reference):
+            "this would lower the redundancy of \(reference); omit the options for replicas, erasure "
+                + "code and allocations, or use a token with the manage or admin scope"
         case .unknownToken(let id):
             "there is no valid token \(id); `ingest-cli tokens ls` lists them"
         case .draftChanged: "the draft has changed concurrently; repeat the command"

@@ -52,10 +52,13 @@ package struct ClaimRequest: Equatable, Sendable {
     /// The write must not create or restore a dataset under a name that another owner has. Needs
     /// cluster version 9.
     package var keepsNamesUnique = false
+    /// The add is refused if it would lower a redundancy. Needs cluster version 10.
+    package var keepsRedundancy = false
 
     package init() {}
 
     var requiredVersion: Int {
+        if keepsRedundancy { return 10 }
         if isTemporary || keepsNamesUnique { return 9 }
         if refusesWeakerPlacement { return 8 }
         if isNewVersion { return 6 }

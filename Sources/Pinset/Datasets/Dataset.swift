@@ -97,6 +97,8 @@ package struct DatasetChange: Equatable, Sendable {
     package var compresses: Bool?
     /// See `DatasetPolicy`. 0 turns it off. Existing locks stay.
     package var lockDuration: Int?
+    /// The change is refused if it would lower a redundancy. Needs cluster version 10.
+    package var keepsRedundancy = false
 
     package init() {}
 }

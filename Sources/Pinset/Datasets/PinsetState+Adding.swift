@@ -106,6 +106,7 @@ extension PinsetState {
         if isNewest(plan.claim) {
             plan.dataset?.policy.adopt(plan.claim.options, request, intent: intent, given: options)
         }
+        if request.keepsRedundancy { try checkKeepsRedundancy(in: plan) }
         return plan
     }
 

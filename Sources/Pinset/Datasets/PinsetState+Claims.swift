@@ -149,6 +149,14 @@ extension PinsetState {
         {
             throw .catalog(.needsManageScope(reference: claim.reference))
         }
+        if !mayRemove, change.setsRedundancy || change.allocations != nil {
+            try checkKeepsRedundancy(of: claim, with: new.policy)
+            // The dataset takes over the policy of its newest version.
+            if new.name != old.name || isNewest(claim) {
+                try checkKeepsRedundancy(
+                    of: dataset(named: new.name, owner: claim.owner), with: new.policy)
+            }
+        }
         if new.policy != old.policy { try checkIsSatisfiable(new.policy) }
         return updated
     }

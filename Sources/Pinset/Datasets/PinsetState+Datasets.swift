@@ -26,6 +26,7 @@ extension PinsetState {
                 dataset.policy.redundancy ?? fallback.redundancy, on: dataset.policy.allocations),
             in: self)
         if pin.setsRedundancy || pin.allocations != nil { try checkIsSatisfiable(policy) }
+        if change.keepsRedundancy { try checkKeepsRedundancy(of: dataset, with: policy) }
         if pin.setsRedundancy { dataset.policy.redundancy = policy.redundancy }
         dataset.policy.allocations = policy.userAllocations
         dataset.policy.metadata = try pin.mergedMetadata(
@@ -61,6 +62,9 @@ extension PinsetState {
             claim.options.metadata = try pin.mergedMetadata(
                 claim.options.metadata, countsOwner: false)
             try checkLock(of: original, allows: claim.options)
+            if change.keepsRedundancy {
+                try checkKeepsRedundancy(of: original, with: claim.options.policy)
+            }
             if claim != original { changed.append(claim) }
         }
         save(dataset)

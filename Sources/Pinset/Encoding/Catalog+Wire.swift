@@ -72,6 +72,7 @@ extension ClaimRequest: WireValue {
         fields.put("refusesWeaker", flag: refusesWeakerPlacement)
         fields.put("temporary", flag: isTemporary)
         fields.put("uniqueNames", flag: keepsNamesUnique)
+        fields.put("keepsRedundancy", flag: keepsRedundancy)
         return fields.wire
     }
 
@@ -98,6 +99,7 @@ extension ClaimRequest: WireValue {
         isNewVersion = try fields.takeOptional("newVersion") ?? false
         refusesWeakerPlacement = try fields.takeOptional("refusesWeaker") ?? false
         keepsNamesUnique = try fields.takeOptional("uniqueNames") ?? false
+        keepsRedundancy = try fields.takeOptional("keepsRedundancy") ?? false
         isTemporary = try fields.takeOptional("temporary") ?? false
         try fields.finish()
     }
@@ -181,12 +183,14 @@ extension DatasetChange: WireValue {
         fields.put("lockFor", optional: lockDuration)
         fields.put("autoCommit", optional: autoCommitDelay)
         fields.put("compresses", optional: compresses)
+        fields.put("keepsRedundancy", flag: keepsRedundancy)
         return fields.wire
     }
 
     init(wire: CBOR) throws(WireError) {
         var fields = try FieldReader(wire, "dataset change")
         pin = try fields.take("pin")
+        keepsRedundancy = try fields.takeOptional("keepsRedundancy") ?? false
         shardLimitByteCount = try fields.takeSerial("shardLimit")
         retention = try fields.takeOptional("retention")
         lockDuration = try fields.takeSerial("lockFor")

@@ -162,6 +162,7 @@ extension CatalogRefusal: WireValue {
             case .holdsLockedData(let holder): [31.wire, holder.wire]
             case .drainWeakensLock(let reference): [32.wire, reference.wire]
             case .nameOfOtherOwner(let name, let owner): [50.wire, name.wire, owner.wire]
+            case .lowersRedundancy(let reference): [57.wire, reference.wire]
             }
         return .array(items)
     }
@@ -199,6 +200,7 @@ extension CatalogRefusal: WireValue {
         case 31: self = try .holdsLockedData(values.take())
         case 32: self = try .drainWeakensLock(reference: values.take())
         case 50: self = try .nameOfOtherOwner(values.take(), owner: values.take())
+        case 57: self = try .lowersRedundancy(reference: values.take())
         case let number: throw .unknownTag(what: "catalog refusal", tag: UInt64(number.magnitude))
         }
         try values.finish()

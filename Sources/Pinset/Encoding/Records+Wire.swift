@@ -80,6 +80,7 @@ extension TokenRecord {
         fields.put("readDatasets", nonEmpty: readDatasets.map(\.text))
         fields.put("label", nonEmpty: label)
         fields.put("sources", nonEmpty: sources)
+        fields.put("removesQuota", flag: removesQuota)
     }
 
     init(digest: [UInt8], from fields: inout FieldReader) throws(WireError) {
@@ -100,6 +101,7 @@ extension TokenRecord {
         datasets = (try fields.takeOptional("datasets") ?? [String]()).map(NamePattern.init)
         readDatasets = (try fields.takeOptional("readDatasets") ?? [String]()).map(NamePattern.init)
         label = try fields.takeOptional("label") ?? ""
+        removesQuota = try fields.takeOptional("removesQuota") ?? false
         sources = try fields.takeOptional("sources") ?? []
     }
 }
