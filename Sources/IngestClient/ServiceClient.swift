@@ -15,7 +15,10 @@ package final class ServiceClient: Sendable {
     /// - Parameter configurations: One for each address.
     package init(_ configurations: [ServiceConfiguration]) throws(ClientError) {
         // An endpoint must be shut down, so none is made before all are known to be valid.
-        for configuration in configurations { _ = try configuration.tlsConfiguration() }
+        for configuration in configurations {
+            try configuration.checkProtectsToken()
+            _ = try configuration.tlsConfiguration()
+        }
         var configurations = configurations
         let addresses = configurations.map(\.baseURL)
         for (index, own) in addresses.enumerated() {

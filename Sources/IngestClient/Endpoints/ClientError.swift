@@ -10,6 +10,8 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     case proxyAuthentication(address: String)
     /// An `http://` address leads to a TLS port.
     case requiresTLS(address: String)
+    /// An `http://` address is not loopback, so others could read the token. Nothing was sent.
+    case exposesToken(address: String)
     /// A reverse proxy responded with 413.
     case bodyTooLarge(address: String)
     /// No connection came about.
@@ -39,7 +41,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
             "the upload is unavailable at \(address) (status \(status))"
         case .refused(let document): document.message
         case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
-            .bodyTooLarge, .insecure, .badServerCertificate, .notUnderstood:
+            .exposesToken, .bodyTooLarge, .insecure, .badServerCertificate, .notUnderstood:
             description
         }
     }
@@ -68,7 +70,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
                 .offsetMismatch, .tooManyRequests, .shardUnreadable,
             ].contains { $0.type == document.type }
         case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
-            .bodyTooLarge, .insecure, .badServerCertificate, .notUnderstood:
+            .exposesToken, .bodyTooLarge, .insecure, .badServerCertificate, .notUnderstood:
             false
         }
     }
@@ -82,7 +84,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
                 $0.type == document.type
             }
         case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
-            .bodyTooLarge, .insecure, .badServerCertificate, .notUnderstood:
+            .exposesToken, .bodyTooLarge, .insecure, .badServerCertificate, .notUnderstood:
             false
         }
     }
@@ -117,6 +119,9 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
             "cannot connect to \(address): proxy authentication failed; set HTTPS_PROXY to http://USER:PASSWORD@HOST:PORT"
         case .requiresTLS(let address):
             "\(address) is a TLS port; use https\(address.dropFirst(4)) in --api or INGEST_API"
+        case .exposesToken(let address):
+            "the token would go unencrypted to \(address); use https://, or on a network that you "
+                + "trust allow this with --insecure-http (IngestService.allowsInsecureHTTP)"
         case .bodyTooLarge(let address):
             "a proxy at \(address) rejected the request as too large (413); raise its body size limit "
                 + "(client_max_body_size in nginx), or upload without --resume never"

@@ -7,6 +7,8 @@ package struct ServiceConfiguration: Sendable {
     let authority: Authority
     /// Sent as `Authorization: Bearer`.
     package var token: String?
+    /// The token may go to an `http://` address that is not loopback.
+    package var allowsInsecureHTTP = false
     /// File with the certificates, in PEM, that are trusted instead of the system's.
     package var caFile: (path: String, text: String)?
     /// Reads that file again. `nil` if it cannot be read, or is a pipe.
@@ -18,6 +20,13 @@ package struct ServiceConfiguration: Sendable {
     var alternatives: [String] = []
 
     var usesTLS: Bool { baseURL.hasPrefix("https:") }
+
+    /// - Throws: If the token would cross a network unencrypted.
+    func checkProtectsToken() throws(ClientError) {
+        guard token == nil || usesTLS || authority.isLoopback || allowsInsecureHTTP else {
+            throw .exposesToken(address: baseURL)
+        }
+    }
 
     /// - Throws: `badAddress` when `address` is not `http://` or `https://` with a host.
     package init(address: String) throws(ClientError) {

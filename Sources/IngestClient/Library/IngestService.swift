@@ -14,6 +14,8 @@ public struct IngestService: Sendable {
     public var address: String
     /// A bearer token if the service requires one: with the `ingest` scope to write, `read` to read.
     public var token: String?
+    /// Allows sending the token to an `http://` address that is not loopback.
+    public var allowsInsecureHTTP = false
     /// Certificates in PEM format to trust instead of the system's.
     public var trustedCertificates: String?
     /// Receives one-line messages about retries, resumed uploads and unreadable files.
@@ -78,6 +80,7 @@ public struct IngestService: Sendable {
     private func completed(_ plain: ServiceConfiguration) throws -> ServiceConfiguration {
         var configuration = plain
         configuration.token = token.map { TextFile.trimmed($0) }
+        configuration.allowsInsecureHTTP = allowsInsecureHTTP
         configuration.caFile = trustedCertificates.map { (path: "trustedCertificates", text: $0) }
         configuration.proxy = try ForwardProxy.selected(
             for: configuration, environment: environment)

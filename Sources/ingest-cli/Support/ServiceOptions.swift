@@ -26,6 +26,11 @@ struct ServiceOptions: ParsableArguments {
         completion: .file())
     var caFile: RawArgument?
 
+    @Flag(
+        name: .customLong("insecure-http"),
+        help: "Send the token over http:// beyond loopback. Default: INGEST_INSECURE_HTTP.")
+    var insecureHTTP = false
+
     @Option(help: "Idle timeout for requests, e.g. 90s or 10m.")
     var timeout = "5m"
 
@@ -84,11 +89,13 @@ struct ServiceOptions: ParsableArguments {
         }
         let token = try tokenFile.map { try TypedFile($0).token() }
         let idleTimeout = try FlagValue.duration(timeout, flag: "--timeout", allowsZero: false)
+        let allowsInsecureHTTP = try insecureHTTP || Self.flag(inVariable: "INGEST_INSECURE_HTTP")
         return try all.map { plain in
             var configuration = plain
             configuration.proxy = try ForwardProxy.selected(for: plain, environment: environment)
             (configuration.caFile, configuration.token) = (certificates, token)
             configuration.idleTimeout = idleTimeout
+            configuration.allowsInsecureHTTP = allowsInsecureHTTP
             configuration.reloadCAFile = {
                 // The error of the connection is reported instead.
                 guard let caPath, (try? FileSystem.loadStatus(caPath.description))?.kind == .file
@@ -96,6 +103,14 @@ struct ServiceOptions: ParsableArguments {
                 return try? TypedFile(caPath).trimmedText()
             }
             return configuration
+        }
+    }
+
+    private static func flag(inVariable name: String) throws -> Bool {
+        switch environment(name)?.lowercased() {
+        case "true", "1": true
+        case "false", "0", "", nil: false
+        default: throw CommandOutcome(.local, "\(name) must be true or false")
         }
     }
 
