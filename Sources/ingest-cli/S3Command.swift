@@ -2,6 +2,7 @@ import ArgumentParser
 import Glibc
 import IngestAPI
 import IngestClient
+import PosixIO
 import S3Protocol
 
 struct S3Command: AsyncParsableCommand {
@@ -23,6 +24,7 @@ struct S3Command: AsyncParsableCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
+            try PrivateAccess.restrictStandardOutput()
             let found = try await service.withClient { try await $0.s3Credentials() }
             if service.isJSON { return try Console.shared.printLine(JSONBody.encode(found)) }
             for (name, value) in [

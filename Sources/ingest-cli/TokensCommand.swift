@@ -1,5 +1,6 @@
 import ArgumentParser
 import IngestAPI
+import PosixIO
 import ShardPlanner
 
 struct TokensCommand: AsyncParsableCommand {
@@ -79,7 +80,7 @@ struct TokensCommand: AsyncParsableCommand {
         @Option(help: "Token lifetime, e.g. 30d. Default: valid until revoked.")
         var expireIn: String?
 
-        @Option(help: "Storage quota of the owner, e.g. 500GiB.")
+        @Option(help: "Storage quota of the owner, e.g. 500GiB, or none. Default: unchanged.")
         var quota: String?
 
         @Option(
@@ -103,7 +104,9 @@ struct TokensCommand: AsyncParsableCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            let byteCount = try quota.map { String(try FlagValue.size($0, flag: "--quota")) }
+            let byteCount = try quota.map {
+                $0 == TokenParameters.noQuota ? $0 : String(try FlagValue.size($0, flag: "--quota"))
+            }
             let query = [
                 ("scopes", scopes), ("name", name), ("label", label), ("expire-in", expireIn),
                 ("quota", byteCount),
@@ -112,14 +115,9 @@ struct TokensCommand: AsyncParsableCommand {
                 dataset.map { QueryItem(name: "dataset", value: $0) }
                 + readDataset.map { QueryItem(name: "read-dataset", value: $0) }
                 + source.map { QueryItem(name: "source", value: $0) }
+            try PrivateAccess.restrictStandardOutput()
             let made = try await service.withClient { try await $0.addToken(query + patterns) }
             try printSecret(of: made, isJSON: service.isJSON)
-            if let lifted = made.liftedQuotaBytes {
-                Console.shared.warn(
-                    "the quota of '\(made.name)' (\(ByteCountText.text(Int(clamping: lifted)))) is lifted, because "
-                        + "the owner had no valid token left; to keep it, add a token with --quota "
-                        + "\(lifted)")
-            }
             for (option, given) in [("--dataset", dataset), ("--read-dataset", readDataset)] {
                 given.compactMap { TokenParameters.warning(forPattern: $0, option: option) }
                     .forEach(Console.shared.warn)
@@ -151,6 +149,7 @@ struct TokensCommand: AsyncParsableCommand {
             _ = try FlagValue.duration(overlap, flag: "--overlap")
             let query = [("overlap", overlap), ("expire-in", expireIn)]
                 .compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
+            try PrivateAccess.restrictStandardOutput()
             let made = try await service.withClient { try await $0.rotateToken(id, query) }
             try printSecret(of: made, isJSON: service.isJSON)
             if expireIn == nil, let end = made.expireAt {

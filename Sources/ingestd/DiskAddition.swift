@@ -62,8 +62,7 @@ struct DiskAddition {
 
     /// - Parameter files: The owner of the data directory.
     func apply(as files: FileOwner) throws {
-        try FileSystem.makeDirectory(FileSystem.directory(of: path))
-        try FileSystem.makeDirectory(path, permissions: 0o700)
+        try Self.makeDirectory(path, as: files)
         try relabelling?.setFilesAsideIfUnknown(at: path)
         try files.assign(FileSystem.resolved(path), recursively: lock != nil)
         try label.save(to: path)
@@ -117,6 +116,14 @@ struct DiskAddition {
                 owner: owner.peer, epoch: 1)
             report = "\(label.id), new"
         }
+    }
+
+    /// The daemon must be able to pass through the private parents that root creates for it.
+    private static func makeDirectory(_ path: String, as files: FileOwner) throws {
+        guard try FileSystem.loadStatus(path) == nil else { return }
+        try makeDirectory(FileSystem.directory(of: path), as: files)
+        try FileSystem.makeDirectory(path, permissions: 0o700)
+        try files.assign(path)
     }
 
     static func lock(_ path: String) throws -> DirectoryLock {

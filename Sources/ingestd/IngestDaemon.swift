@@ -25,6 +25,7 @@ struct IngestDaemon: AsyncParsableCommand {
         defaultSubcommand: RunCommand.self)
 
     static func main() async {
+        PrivateAccess.restrictNewFiles()
         do {
             var command = try parseAsRoot()
             try MissingAlgorithms.check()
@@ -114,6 +115,10 @@ struct RunCommand: AsyncParsableCommand {
         guard try !removal.exists else {
             log.error("\(removal.explanation)")
             throw Self.removedExitCode
+        }
+        // A mistyped path must stay as it is.
+        if try FileSystem.loadStatus(directory + "/" + PeerIdentity.fileName) != nil {
+            PrivateAccess.restrictStorage(at: directory, log: log)
         }
         configuration.upgrade?.run(log: log)
         do {

@@ -39,6 +39,7 @@ struct LocalDisk: Sendable {
         self.label = label
         self.environment = environment
         if let failure = Self.probe(path, isOpen: false) { throw DiskOffline(path, failure) }
+        PrivateAccess.restrictStorage(at: path, log: log)
         let (daemon, shared) = (environment.daemon, environment.daemon.storage)
         let store = try ShardStore(
             disk: path, catalogueDirectory: environment.catalogueDirectory(of: label),

@@ -14,14 +14,15 @@ struct SecretCommand: ParsableCommand {
             shows each peer's step. On stopped daemons, run all three in a row.
 
             Examples:
-              (umask 077; ingestd secret > new.secret)
+              ingestd secret > new.secret
               ingestd secret add --data /var/lib/ingestd new.secret
               ingestd secret use --data /var/lib/ingestd new.secret
               ingestd secret drop --data /var/lib/ingestd
             """,
         subcommands: [Add.self, Use.self, Drop.self])
 
-    func run() {
+    func run() throws {
+        try PrivateAccess.restrictStandardOutput()
         print(ClusterSecret.random().text)
     }
 
