@@ -11,9 +11,7 @@ extension PinsetState {
         guard let upload = upload(id), case .committed(let root, _) = upload.phase else {
             return nil
         }
-        let names = dataset(writtenWith: upload.options).map {
-            nameWarnings(of: $0, isChanged: upload.result?.isNew != false, for: token)
-        }
+        let names = dataset(writtenWith: upload.options).map { nameWarnings(of: $0, for: token) }
         return Self.joined(spreadWarning(ofRoot: root), names ?? [])
     }
 
@@ -23,21 +21,13 @@ extension PinsetState {
     {
         guard let dataset = dataset(named: edit.dataset, owner: owner) else { return edit }
         var edit = edit
-        // A write to a draft creates the dataset only if that has no version.
-        let isChanged = edit.changed && (edit.version != nil || dataset.lastNumber == 0)
-        edit.warning = Self.joined(
-            edit.warning, nameWarnings(of: dataset, isChanged: isChanged, for: token))
+        edit.warning = Self.joined(edit.warning, nameWarnings(of: dataset, for: token))
         return edit
     }
 
-    private func nameWarnings(of dataset: Dataset, isChanged: Bool, for token: TokenRecord?)
-        -> [String]
-    {
-        let isNew = isChanged && dataset.lastNumber <= 1
-        return [
-            ambiguityWarning(of: dataset, for: token), hidingWarning(of: dataset, for: token),
-            isNew ? otherOwnerWarning(of: dataset, for: token) : nil,
-        ].compactMap(\.self)
+    private func nameWarnings(of dataset: Dataset, for token: TokenRecord?) -> [String] {
+        [ambiguityWarning(of: dataset, for: token), hidingWarning(of: dataset, for: token)]
+            .compactMap(\.self)
     }
 
     private func ambiguityWarning(of dataset: Dataset, for token: TokenRecord?) -> String? {
@@ -60,16 +50,6 @@ extension PinsetState {
                 reading.applies(tags: tags(of: $0.id))
             }
         }?.warning
-    }
-
-    private func otherOwnerWarning(of dataset: Dataset, for token: TokenRecord?) -> String? {
-        let all = visibleDatasets(named: dataset.name, for: token)
-        guard dataset.owner != nil, dataset.owner == token?.owner,
-            let other = all.first(where: { $0.owner != dataset.owner })
-        else { return nil }
-        let owner = ownerName(other.owner) ?? other.owner ?? Self.noOwner
-        return "this token has created its own dataset '\(dataset.name)', and has not changed that "
-            + "of the owner \(owner); to write there, use a token of that owner"
     }
 
     private func visibleDatasets(named name: String, for token: TokenRecord?) -> [Dataset] {

@@ -25,8 +25,9 @@ final class InitCommandTests {
         #expect(loaded.port == 8443)
         #expect(loaded.certificate != nil)
         let admin = try AccessTokens(path: directory + "/admin.token")
-        #expect(loaded.tokens?.file.content.map(\.digest) == admin.file.content.map(\.digest))
-        #expect(loaded.tokens?.file.content.map(\.name) == ["admin"])
+        let listed = try #require(loaded.tokens?.file.content.tokens)
+        #expect(listed.map(\.digest) == admin.file.content.tokens.map(\.digest))
+        #expect(listed.map(\.name) == ["admin"])
     }
 
     @Test(

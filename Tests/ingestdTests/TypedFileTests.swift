@@ -53,7 +53,7 @@ struct TypedFileTests {
     @Test(arguments: ["\u{FEFF}", "\n\u{FEFF}", "ï»¿", "\u{200B}"])
     func aCommentIsNeverAToken(prefix: String) throws {
         let text = prefix + "####################\r\n\(Self.token) read quota=1.5 kB\r\n"
-        let tokens = try AccessTokens.parse(Array(text.utf8), path: "tokens")
+        let tokens = try AccessTokens.parse(Array(text.utf8), path: "tokens").tokens
         #expect(tokens.map(\.quotaByteCount) == [1500])
     }
 }

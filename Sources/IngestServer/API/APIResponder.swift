@@ -17,6 +17,8 @@ package struct APIResponder: HTTPResponder {
     let pages: PageGuard
     /// `nil` without tokens.
     let access: AccessControl?
+    /// Applies only without tokens.
+    let localUsers: LocalUsers
     let rates: RequestRates?
     let phase: @Sendable () -> PeerPhase
     let admission: WriteAdmission
@@ -121,6 +123,8 @@ package struct APIResponder: HTTPResponder {
             if let connection = ClientConnection.current {
                 try access.requests.admit(token, on: connection)
             }
+        } else {
+            try await localUsers.admit(call.context)
         }
         try rates?.take(from: actor.client)
     }

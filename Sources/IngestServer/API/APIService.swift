@@ -69,6 +69,7 @@ package final class APIService: Sendable {
             refusesWeakerPlacement: settings.refusesWeakerPlacement, etcd: etcd,
             requiresUniqueNames: settings.requiresUniqueNames,
             tokenFileFailure: settings.tokenFileFailure,
+            tokenLinesWithoutScopes: settings.tokenLinesWithoutScopes,
             repairProgress: { repairer?.progress ?? RepairProgress() })
         let refusals = RefusalDetails(driver: driver, owners: owners, monitor: monitor)
         let collector = MetricsCollector(
@@ -208,6 +209,7 @@ package final class APIService: Sendable {
         }
         return APIResponder(
             table: table, pages: pages, access: access,
+            localUsers: LocalUsers(workers: peer.storage.workers),
             rates: rates, phase: { peer.phase }, admission: admission,
             resolver: resolver, refusals: refusals,
             freshness: peer.client == nil ? nil : freshness,

@@ -14,11 +14,13 @@ package struct APISettings: Sendable {
     package var defaultShardByteLimit = PinParameters.defaultShardByteLimit
     package var compressesByDefault = false
     package var refusesWeakerPlacement = false
-    package var requiresUniqueNames = false
-    /// `nil` disables authentication.
+    package var requiresUniqueNames = true
+    /// `nil` without tokens, where only `LocalUsers` are admitted.
     package var fileTokens: (@Sendable () -> [TokenRecord])?
     /// Why the token file's current contents are not in force.
     package var tokenFileFailure: @Sendable () -> String? = { nil }
+    /// The numbers of the token file's lines that grant nothing.
+    package var tokenLinesWithoutScopes: @Sendable () -> [Int] = { [] }
     /// Host names that clients may use while authentication is disabled.
     package var hostNames: Set<String> = []
     /// Results of `WebOrigin.normalize`.

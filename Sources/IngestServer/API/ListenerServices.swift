@@ -20,6 +20,8 @@ package final class ListenerServices: Sendable {
     package let slabs: SlabPool
     /// `nil` without tokens.
     let access: AccessControl?
+    /// Applies only without tokens.
+    let localUsers: LocalUsers
     let rates: RequestRates?
     /// Applies only without tokens, except for its CORS policy.
     let pages: PageGuard
@@ -41,6 +43,7 @@ package final class ListenerServices: Sendable {
         self.slots = slots
         self.slabs = slabs
         self.access = access
+        localUsers = LocalUsers(workers: maker.peer.storage.workers)
         self.rates = rates
         self.pages = pages
         self.editor = editor
@@ -85,6 +88,7 @@ package final class ListenerServices: Sendable {
             token = checked
         } else {
             try pages.check(request.head, isHostKnown: isHostKnown)
+            try await localUsers.admit(context)
         }
         try rates?.take(from: actor.client)
         try route.checkAvailability(in: phase())

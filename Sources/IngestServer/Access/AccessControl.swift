@@ -97,6 +97,13 @@ struct AccessControl: Sendable {
 
     private static func checkScopes(of token: TokenRecord, against scopes: Set<AccessScope>) throws
     {
+        guard !token.scopes.isEmpty else {
+            throw Problem(
+                .forbidden,
+                "the token grants nothing, because its line in the daemon's api.token-file has no "
+                    + "scopes and the file has other tokens; add scopes such as read,ingest or admin"
+            )
+        }
         guard token.isAdmin || !token.scopes.isDisjoint(with: scopes) else {
             func names(_ scopes: Set<AccessScope>) -> String {
                 scopes.map(\.rawValue).sorted().joined(separator: " or ")

@@ -13,6 +13,7 @@ final class ClientConnection: Sendable {
         var requestCount = 0
         var connectedAt = ContinuousClock.now
         var isRetired = false
+        var isOfAdmittedUser = false
         var idleSince = ContinuousClock.now
         var isCancellable = false
         var isDisconnected = false
@@ -50,6 +51,11 @@ final class ClientConnection: Sendable {
         // Only a closed socket cannot be examined.
         return try? await receipt.get()
     }
+
+    /// Whether a daemon without tokens has admitted the local user who opened it.
+    var isOfAdmittedUser: Bool { state.withLock { $0.isOfAdmittedUser } }
+
+    func noteAdmittedUser() { state.withLock { $0.isOfAdmittedUser = true } }
 
     /// Makes the response to the current request the last one.
     func retire() { state.withLock { $0.isRetired = true } }

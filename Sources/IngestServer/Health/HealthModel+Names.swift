@@ -5,17 +5,13 @@ extension HealthModel {
     private static let listedNameCount = 20
 
     var nameNotes: [String] {
-        guard let names = observed.ambiguousNames else { return [] }
-        var notes: [String] = []
-        if observed.clusterVersion < 9 {
-            notes.append("cluster.unique-names has no effect until cluster version 9 is active")
+        guard let finding = Self.finding(forAmbiguous: observed.ambiguousNames ?? []) else {
+            return []
         }
-        if let finding = Self.finding(forAmbiguous: names) {
-            notes.append(
-                "\(finding); `ingest-cli dataset ls` shows the owners. Rename all but one with "
-                    + "`ingest-cli dataset rename NAME NEW-NAME --owner OWNER`")
-        }
-        return notes
+        return [
+            "\(finding); `ingest-cli dataset ls` shows the owners. Rename all but one with "
+                + "`ingest-cli dataset rename NAME NEW-NAME --owner OWNER`"
+        ]
     }
 
     static func finding(forAmbiguous names: [String]) -> String? {

@@ -24,6 +24,7 @@ struct HealthMonitor: Sendable {
     private let refusesWeakerPlacement: Bool
     private let requiresUniqueNames: Bool
     private let tokenFileFailure: @Sendable () -> String?
+    private let tokenLinesWithoutScopes: @Sendable () -> [Int]
     private let peerProbe: SharedProbe<[PeerID: PeerProbe]>
     private let connectionProbe: SharedProbe<ConnectionsDocument>
     private let quorumProbe: SharedProbe<Bool>
@@ -35,6 +36,7 @@ struct HealthMonitor: Sendable {
         isClustered: Bool, defaults: DefaultRedundancy,
         shardByteCount: Int, refusesWeakerPlacement: Bool, etcd: EtcdProbes,
         requiresUniqueNames: Bool, tokenFileFailure: @escaping @Sendable () -> String?,
+        tokenLinesWithoutScopes: @escaping @Sendable () -> [Int],
         repairProgress: @escaping @Sendable () -> RepairProgress
     ) {
         self.repairProgress = repairProgress
@@ -47,6 +49,7 @@ struct HealthMonitor: Sendable {
         self.refusesWeakerPlacement = refusesWeakerPlacement
         self.requiresUniqueNames = requiresUniqueNames
         self.tokenFileFailure = tokenFileFailure
+        self.tokenLinesWithoutScopes = tokenLinesWithoutScopes
         peerProbe = SharedProbe(
             isSuccess: { $0.values.allSatisfy { $0.failure == nil } },
             load: { try await liveness.probeMembers(timeout: Self.timeout) })
@@ -95,6 +98,7 @@ struct HealthMonitor: Sendable {
         observed.probes = probes
         (observed.disk, observed.now) = (liveness.localDisk, .now)
         observed.tokenFileFailure = tokenFileFailure()
+        observed.tokenLinesWithoutScopes = tokenLinesWithoutScopes()
         observed.hasQuorum = hasQuorum
         observed.voters = try await listed
         observed.etcdStorage = try await storage ?? EtcdStorageStatus()

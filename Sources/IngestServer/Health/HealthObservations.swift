@@ -80,6 +80,8 @@ struct HealthObservations: Sendable {
     var stalledDecompressionCount = 0
     /// Why the observer cannot apply its token file.
     var tokenFileFailure: String?
+    /// The numbers of the token file's lines that grant nothing.
+    var tokenLinesWithoutScopes: [Int] = []
     /// The dataset names that several owners have; `nil` without `cluster.unique-names`.
     var ambiguousNames: [String]?
     /// Cluster time minus the observer's clock.

@@ -6,8 +6,9 @@ extension APISettings {
         self.init(
             maxUploads: configuration.maxUploads, uploadLease: configuration.uploadLease,
             defaultReplicas: configuration.copyCount)
-        if let tokens = configuration.tokens { fileTokens = { tokens.file.content } }
+        if let tokens = configuration.tokens { fileTokens = { tokens.file.content.tokens } }
         tokenFileFailure = { configuration.tokens?.file.failure }
+        tokenLinesWithoutScopes = { configuration.tokens?.file.content.linesWithoutScopes ?? [] }
         defaultErasure = configuration.erasure
         defaultShardByteLimit = configuration.shardByteLimit
         compressesByDefault = configuration.compresses

@@ -3,24 +3,39 @@ import Pinset
 
 /// The tokens of a file, which is read again when it changes: whoever is not in it any more is refused at once.
 ///
-/// Each line has a token, followed by optional scopes, an expiry and options such as `owner=`.
+/// Each line has a token, followed by its scopes, an expiry and options such as `owner=`. Without
+/// scopes, the file's only token is an admin token, and one of several grants nothing.
 struct AccessTokens: Sendable {
+    struct Listing: Sendable {
+        var tokens: [TokenRecord] = []
+        /// The numbers of the lines that grant nothing. Their tokens stay listed, so that their
+        /// uploads are not aborted before the operator has added the scopes.
+        var linesWithoutScopes: [Int] = []
+    }
+
     private static let ownerNameByteLimit = 255
 
-    let file: WatchedFiles<[TokenRecord]>
+    let file: WatchedFiles<Listing>
 
     /// - Throws: `ConfigurationError` for a file that says something else.
     init(path: String) throws {
         file = try WatchedFiles("tokens", in: [path]) {
             try Self.parse($0[0], path: path)
         } salvage: {
-            Self.tokens($0, stillListedIn: $1[0])
+            Listing(tokens: Self.tokens($0.tokens, stillListedIn: $1[0]))
         } warnings: {
             Self.warnings(about: $0)
         }
     }
 
-    static func warnings(about tokens: [TokenRecord]) -> [String] {
+    static func warnings(about listing: Listing) -> [String] {
+        listing.linesWithoutScopes.map {
+            "line \($0) has no scopes, so its token grants nothing; add scopes such as read,ingest "
+                + "or admin"
+        } + patternWarnings(about: listing.tokens)
+    }
+
+    private static func patternWarnings(about tokens: [TokenRecord]) -> [String] {
         tokens.flatMap { token in
             [("dataset=", token.datasets), ("read-dataset=", token.readDatasets)].flatMap {
                 option, patterns in
@@ -43,14 +58,14 @@ struct AccessTokens: Sendable {
         return previous.filter { digests.contains($0.digest) }
     }
 
-    static func parse(_ contents: [UInt8], path: String) throws -> [TokenRecord] {
+    static func parse(_ contents: [UInt8], path: String) throws -> Listing {
         let lines: [TextFile.Line]
         do throws(TextFileError) {
             lines = try TextFile.lines(contents)
         } catch {
             throw ConfigurationError.malformedFile(path: path, reason: "\(error)")
         }
-        var tokens: [TokenRecord] = []
+        var listing = Listing()
         for line in lines {
             let words = line.text.split(whereSeparator: \.isWhitespace).map(String.init)
             // A mis-decoded byte order mark in front of a comment must not turn it into a token.
@@ -59,18 +74,23 @@ struct AccessTokens: Sendable {
             else { continue }
             do throws(LineError) {
                 let token = try Self.token(text, options: Array(words.dropFirst()))
-                try checkQuota(of: token, against: tokens)
-                tokens.append(token)
+                try checkQuota(of: token, against: listing.tokens)
+                listing.tokens.append(token)
+                if token.scopes.isEmpty { listing.linesWithoutScopes.append(line.number) }
             } catch {
                 throw ConfigurationError.value(
                     .tokenFile, given: "\(path), line \(line.number)", allowed: error.expected)
             }
         }
-        guard !tokens.isEmpty else {
+        guard !listing.tokens.isEmpty else {
             throw ConfigurationError.value(
                 .tokenFile, given: path, allowed: "a file with a token of at least 16 characters")
         }
-        return tokens
+        if listing.tokens.count == 1, listing.tokens[0].scopes.isEmpty {
+            listing.tokens[0].scopes = [.admin]
+            listing.linesWithoutScopes = []
+        }
+        return listing
     }
 
     /// Never quotes the line, which contains a secret.
@@ -91,10 +111,11 @@ struct AccessTokens: Sendable {
             words.removeSubrange(start...)
         }
         let quotaByteCount = quota.flatMap { ByteSize.parse($0) }
-        let names = words.first?.split(separator: ",").map(String.init) ?? ["admin"]
+        let names = words.first?.split(separator: ",").map(String.init) ?? []
         let scopes = names.compactMap(AccessScope.init)
         let end = words.count > 1 ? WallTime(words[1]) : nil
-        guard text.utf8.count >= 16, scopes.count == names.count, words.count <= 2,
+        guard text.utf8.count >= 16, scopes.count == names.count, names.isEmpty == words.isEmpty,
+            words.count <= 2,
             words.count < 2 || end != nil, (quota == nil) == (quotaByteCount == nil)
         else {
             throw LineError(
@@ -135,7 +156,7 @@ struct AccessTokens: Sendable {
         guard token.readDatasets.isEmpty || token.scopes.contains(.read) else {
             throw LineError(expected: "the scope read for a token with read-dataset=")
         }
-        guard !token.isRestricted || !token.isAdmin else {
+        guard !token.isRestricted || !token.isAdmin && !token.scopes.isEmpty else {
             throw LineError(expected: "scopes other than admin for a token with dataset=")
         }
         let sizes = token.patterns.map(\.text.utf8.count)

@@ -120,7 +120,7 @@ struct DaemonConfiguration: Sendable {
     var shardByteLimit = PinParameters.defaultShardByteLimit
     var compresses = false
     var refusesWeakerPlacement = false
-    var requiresUniqueNames = false
+    var requiresUniqueNames = true
     /// How long a peer or disk must be down before its shards are repaired.
     var gracePeriod: Duration
     var machineName: String

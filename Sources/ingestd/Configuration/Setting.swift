@@ -42,9 +42,10 @@ struct Setting: Sendable {
             One per line: TOKEN [SCOPES [2030-01-31T00:00:00Z]]
             [owner=NAME] [dataset=PATTERN] [read-dataset=PATTERN] [source=PREFIX] [quota=500GiB].
             SCOPES is a comma-separated list of
-            read, ingest, import, manage, metrics and admin; the default is admin.
+            read, ingest, import, manage, metrics and admin. Without SCOPES, the file's only token is
+            an admin token, and one of several grants nothing.
             Create cluster-wide tokens with ingest-cli tokens.
-            Empty: no authentication.
+            Empty: those routes admit only root, the daemon's user and the members of its group.
             """)
     static let apiNames = Setting(
         name: "api.names", defaultValue: "",
@@ -204,10 +205,11 @@ struct Setting: Sendable {
             false: accept such an upload, with the protection that still fits.
             """)
     static let uniqueNames = Setting(
-        name: "cluster.unique-names", defaultValue: "false", comparedAs: .flag,
+        name: "cluster.unique-names", defaultValue: "true", previousDefault: "false",
+        comparedAs: .flag,
         help: """
             Refuse a request through this peer that would give a dataset a name that another owner
-            has. Takes effect with cluster version 9.
+            has. false: each owner has its own names.
             """)
     static let maxVersion = Setting(
         name: "cluster.max-version", defaultValue: "",

@@ -160,8 +160,8 @@ import Testing
 
     @Test func theTokenFileTakesThem() throws {
         func parse(_ options: String) throws -> TokenRecord {
-            try AccessTokens.parse(Array("the-token-of-the-team \(options)".utf8), path: "tokens")[
-                0]
+            try AccessTokens.parse(Array("the-token-of-the-team \(options)".utf8), path: "tokens")
+                .tokens[0]
         }
         let token = try parse("read,ingest read-dataset=lab-* quota=1 GiB dataset=ml-*")
         #expect(token.admits(name: "ml-a") && token.onlyReads(name: "lab-a"))

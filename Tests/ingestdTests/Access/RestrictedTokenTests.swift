@@ -27,7 +27,7 @@ import Testing
         var identifiers: [String] = []
         var sweeps: [[Exchange]] = []
         for hasOthers in [true, false] {
-            try await InProcessAPI.run(settings: InProcessAPI.uniqueNames) { api in
+            try await InProcessAPI.run { api in
                 let listener = usesCompatibilityListener ? api.compatible : api
                 let team = try await Team(
                     listener, query: "name=lab&scopes=read,ingest,manage,metrics&" + restriction)

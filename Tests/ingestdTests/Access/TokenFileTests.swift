@@ -4,6 +4,7 @@ import Logging
 import Pinset
 import Testing
 
+@testable import IngestServer
 @testable import ingestd
 
 struct TokenFileTests {
@@ -27,7 +28,7 @@ struct TokenFileTests {
         /// Which of the two tokens are valid.
         var valid: [String] {
             [kept, leaked].filter { text in
-                tokens.file.content.contains { $0.digest == TokenRecord.digest(of: text) }
+                tokens.file.content.tokens.contains { $0.digest == TokenRecord.digest(of: text) }
             }
         }
 
@@ -82,15 +83,48 @@ struct TokenFileTests {
         }
     }
 
+    @Test(arguments: ["", " quota=1 GiB"])
+    func aTokenWithoutScopesIsAnAdminOnlyIfItIsTheOnlyOne(options: String) async throws {
+        try await InProcessAPI.run { api in
+            let tokens = try #require(api.daemon.configuration.tokens)
+            func write(_ lines: String...) async throws {
+                try lines.joined(separator: "\n").write(
+                    toFile: api.daemon.configuration.dataDirectory + "/tokens", atomically: true,
+                    encoding: .utf8)
+                try await tokens.file.reload(api.daemon.log) {}
+            }
+            let bare = InProcessAPI.token("bare")
+            try await write("# one token", bare + options)
+            #expect(try await api.send(.get, "/tokens", as: "bare").status == 200)
+            #expect(try await api.health(as: "bare").issues.isEmpty)
+            #expect(tokens.file.currentWarnings.isEmpty)
+
+            try await write("# two tokens", "\(InProcessAPI.token("read")) read", bare + options)
+            for route in api.responder.table.routes where !route.scopes.isEmpty {
+                let path = route.label.replacing(/\{\w+\}/, with: "x")
+                let reply = try await api.send(route.method, path, as: "bare")
+                #expect(reply.status == 403, "\(route.method) \(path)")
+            }
+            #expect(try await api.send(.get, "/pins", as: "bare").text.contains("has no scopes"))
+            let issue = try #require(try await api.health(as: "read").issues.first)
+            #expect(issue.code == "token_file_invalid")
+            #expect(tokens.file.currentWarnings.count == 1)
+            for text in [issue.message] + tokens.file.currentWarnings {
+                #expect(text.contains("line 3") && !text.contains(bare))
+            }
+        }
+    }
+
     @Test func aLineCanNameItsOwnerAndDatasets() throws {
         let line = "\(Self.kept) read quota=1 KiB dataset=lab/* owner=lab dataset=notes"
-        let token = try #require(try AccessTokens.parse(Array(line.utf8), path: "tokens").first)
+        let token = try #require(
+            try AccessTokens.parse(Array(line.utf8), path: "tokens").tokens.first)
         #expect(token.name == "lab" && token.quotaByteCount == 1024 && token.scopes == [.read])
         #expect(token.datasets.map(\.text) == ["lab/*", "notes"])
     }
 
     @Test(arguments: [
-        "dataset=a", "admin dataset=a", "read dataset=", "owner=lab", "read owner=",
+        "dataset=a", "admin dataset=a", "read dataset=", "owner=lab", "read owner=", ",",
         "read owner=a owner=b", "read owner=lab quota=1\n\(leaked) read owner=lab",
     ])
     func anUnsafeOwnerOrRestrictionIsRejected(options: String) {

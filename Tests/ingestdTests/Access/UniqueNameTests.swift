@@ -9,7 +9,7 @@ import Testing
 /// `lab` has the dataset `data`, and `ml` has `own`.
 @Suite(.serialized) struct UniqueNameTests {
     private func run(
-        settings: String = InProcessAPI.uniqueNames,
+        settings: String = "",
         _ body: (InProcessAPI, _ ownRoot: String) async throws -> Void
     ) async throws {
         try await InProcessAPI.run(settings: settings + InProcessAPI.importsShare) { api in
@@ -134,11 +134,11 @@ import Testing
         }
     }
 
-    @Test(arguments: ["", InProcessAPI.uniqueNames + "  max-version: 8\n"])
+    @Test(arguments: [InProcessAPI.namesByOwner, "cluster:\n  max-version: 8\n"])
     func otherwiseEachOwnerHasItsOwnNames(settings: String) async throws {
         try await run(settings: settings) { api, _ in
             let reply = try await api.send(.put, "/add/data/f", as: "ml", body: "of ml")
-            #expect(try reply.json(AddSummary.self).warning?.contains("its own dataset") == true)
+            #expect(reply.status == 200)
             try await api.addVersions("of lab", to: "second", as: "lab")
             try await api.perform(.post, "/catalog/own/rename?to=second", as: "ml")
             for name in ["data", "second"] {
@@ -149,8 +149,8 @@ import Testing
                 #expect(try await api.send(.get, "/ipfs/\(name)/f", as: "read").status == 409)
             }
             let notes = try await api.health(as: "admin").notes
-            #expect(notes.contains { $0.contains("has no effect") } == !settings.isEmpty)
-            #expect(notes.contains { $0.contains("several owners") } == !settings.isEmpty)
+            let isChosen = settings == InProcessAPI.namesByOwner
+            #expect(notes.contains { $0.contains("several owners") } == !isChosen)
         }
     }
 }

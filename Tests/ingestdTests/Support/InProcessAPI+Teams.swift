@@ -10,7 +10,8 @@ import Testing
 @testable import ingestd
 
 extension InProcessAPI {
-    static let uniqueNames = "cluster:\n  unique-names: true\n"
+    /// The setting with which each owner has its own dataset names.
+    static let namesByOwner = "cluster:\n  unique-names: false\n"
     /// A directory that exists. No import worker runs, so an import of it stays pending.
     static let share = "file://\(URL(filePath: #filePath).deletingLastPathComponent().path)/"
     static let importsShare = "import:\n  sources: \(share)\n"

@@ -121,21 +121,6 @@ struct AddPathTests {
         }
     }
 
-    @Test func aNameOfAnotherOwnerGetsAWarningIfTheTokenMaySeeIt() async throws {
-        try await InProcessAPI.run { api in
-            var warnings: [String?] = []
-            for (scope, name) in [
-                ("ingest", "a"), ("admin", "a"), ("admin", "a"), ("admin", "b"), ("ingest", "b"),
-            ] {
-                let reply = try await api.send(
-                    .put, "/add/\(name)/f", as: scope, body: "\(warnings.count)")
-                warnings.append(try reply.json(AddSummary.self).warning)
-            }
-            #expect(warnings.map { $0 != nil } == [false, true, false, false, false])
-            #expect(warnings[1]?.contains("its own dataset 'a'") == true)
-        }
-    }
-
     @Test func aGzipFileThatIsStoredExpandedGetsAWarning() async throws {
         let gzipOfText: [UInt8] = [
             31, 139, 8, 0, 0, 0, 0, 0, 2, 3, 43, 73, 173, 40, 1, 0, 199, 167, 139, 59, 4, 0, 0, 0,
