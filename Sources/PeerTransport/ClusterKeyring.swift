@@ -1,4 +1,5 @@
 import Multiformats
+import PeerRuntime
 
 /// The secrets that a peer trusts, and the name of their cluster (RFC 0041).
 ///
@@ -36,6 +37,21 @@ package struct ClusterKeyring: Equatable, Sendable {
     /// The `ClusterSecret.s3Key` that applies to each trusted secret.
     package var s3Keys: [[UInt8]] {
         trusted.map { $0.fingerprint == fingerprint ? inheritedS3Key ?? $0.s3Key : $0.s3Key }
+    }
+
+    /// See `ClusterInfo.s3Keys`.
+    package var s3KeyFingerprints: [String: String] {
+        zip(trusted, s3Keys).reduce(into: [:]) {
+            $0[$1.0.fingerprint] = ClusterSecret(bytes: $1.1)?.fingerprint
+        }
+    }
+
+    /// Refuses a join after which S3 clients would need different keys for this server, because
+    /// only the first line of a secret file was copied.
+    package func checkS3Keys(against member: ClusterInfo) throws(JoinError) {
+        for (secret, key) in s3KeyFingerprints {
+            if let other = member.s3Keys?[secret], other != key { throw .otherS3Key }
+        }
     }
 
     // MARK: Rotation

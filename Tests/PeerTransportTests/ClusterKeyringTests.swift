@@ -1,5 +1,6 @@
 import Testing
 
+@testable import PeerRuntime
 @testable import PeerTransport
 
 struct ClusterKeyringTests {
@@ -35,6 +36,23 @@ struct ClusterKeyringTests {
             #expect(ClusterKeyring(text: keyring.text) == keyring)
         }
         #expect(!keyring.text.contains("s3"))
+    }
+
+    @Test func aServerWithOnlyTheFirstLineOfTheFileDoesNotJoin() throws {
+        func member(_ keyring: ClusterKeyring?) -> ClusterInfo {
+            var info = ClusterInfo(cluster: old.fingerprint, endpoints: [], isManaged: true)
+            info.s3Keys = keyring?.s3KeyFingerprints
+            return info
+        }
+        let whole = ClusterKeyring(old, inheritingS3KeyOf: .random())
+        let firstLine = ClusterKeyring(old)
+        #expect(throws: JoinError.otherS3Key) { try firstLine.checkS3Keys(against: member(whole)) }
+        #expect(throws: JoinError.otherS3Key) { try whole.checkS3Keys(against: member(firstLine)) }
+        try whole.checkS3Keys(against: member(whole))
+        try firstLine.checkS3Keys(against: member(nil))
+        var rotating = whole
+        try rotating.add(new)
+        try ClusterKeyring(new).checkS3Keys(against: member(rotating))
     }
 
     @Test func stepsInTheWrongOrderChangeNothing() throws {

@@ -45,6 +45,8 @@ package struct ClusterInfo: Codable, Sendable {
     package var isStarting: Bool?
     /// Releases up to 0.6.0 do not report them.
     package var otherMembers: [Member]?
+    /// For each trusted secret, its fingerprint and that of its S3 key. Releases up to 0.9.0 omit it.
+    package var s3Keys: [String: String]?
 
     package init(cluster: String, endpoints: [String], isManaged: Bool) {
         self.cluster = cluster
@@ -63,6 +65,7 @@ package struct ClusterInfo: Codable, Sendable {
         case isManaged = "managed"
         case isStarting = "starting"
         case otherMembers = "other_members"
+        case s3Keys = "s3_keys"
     }
 
     /// Clocks may differ by so much; log times and certificates are read with this in mind.
@@ -89,6 +92,7 @@ package struct ClusterInfo: Codable, Sendable {
 /// Why a peer does not join.
 package enum JoinError: Error, Equatable, CustomStringConvertible {
     case foreignCluster(found: String, expected: String)
+    case otherS3Key
     case notManaged
     case tooNew(own: UInt64, cluster: UInt64)
     case tooOld(own: UInt64, cluster: UInt64)
@@ -101,6 +105,11 @@ package enum JoinError: Error, Equatable, CustomStringConvertible {
             """
             that peer belongs to cluster \(found), but the local secret is for cluster \
             \(expected)
+            """
+        case .otherS3Key:
+            """
+            this server would have other S3 keys than that peer, because their secret files differ \
+            in the line that begins with "s3"; copy that peer's whole cluster.secret
             """
         case .notManaged:
             """
