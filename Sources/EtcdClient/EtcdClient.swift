@@ -2,7 +2,6 @@ import AsyncHTTPClient
 import Foundation
 import NIOCore
 import NIOHTTP1
-import NIOPosix
 import Synchronization
 
 /// Calls etcd through the JSON gateway of its v3 API (etcd 3.4 and later).
@@ -20,9 +19,7 @@ package final class EtcdClient: Sendable {
         var preferred = 0
     }
 
-    private let calling: HTTPClient
-    /// Without a limit to how long nothing comes.
-    private let watching: HTTPClient
+    private let routes: EtcdRoutes
     private let members: Mutex<Members>
     private let login: EtcdLogin?
     /// From the latest login; shared by concurrent calls.
@@ -38,9 +35,11 @@ package final class EtcdClient: Sendable {
     ///   - bodyPatience: How long nothing may come of an answer that has begun; no call is given more time
     ///     to begin one.
     ///   - login: Used when etcd requires authentication.
+    ///   - resolver: Without one, each new connection looks up its host within its timeout.
     package init(
         endpoints: [String], settings: HTTPClient.Configuration = HTTPClient.Configuration(),
-        bodyPatience: Duration = .seconds(60), login: EtcdLogin? = nil
+        bodyPatience: Duration = .seconds(60), login: EtcdLogin? = nil,
+        resolver: EtcdRoutes.Resolver? = nil
     ) {
         self.login = login
         members = Mutex(Members(urls: endpoints))
@@ -51,14 +50,8 @@ package final class EtcdClient: Sendable {
         settings.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 64
         // Whoever waits for a member that is down asks another one instead.
         settings.connectionPool.retryConnectionEstablishment = false
-        watching = HTTPClient(eventLoopGroupProvider: .singleton, configuration: settings)
         settings.timeout.read = TimeAmount(bodyPatience)
-        calling = HTTPClient(eventLoopGroupProvider: .singleton, configuration: settings)
-    }
-
-    deinit {
-        // Nobody waits for it: only calls under way could make it fail, and they keep this alive.
-        for http in [calling, watching] { http.shutdown { _ in } }
+        routes = EtcdRoutes(settings: settings, resolver: resolver)
     }
 
     /// Asks these members from now on, the first one first.
@@ -237,32 +230,9 @@ package final class EtcdClient: Sendable {
             request.headers.add(name: "Content-Type", value: "application/json")
             request.body = .bytes(body)
         }
-        let response: HTTPClientResponse
-        do {
-            if let timeout {
-                response = try await calling.execute(request, timeout: TimeAmount(timeout))
-            } else {
-                response = try await watching.execute(request, deadline: .distantFuture)
-            }
-        } catch {
-            if Task.isCancelled { throw CancellationError() }
-            let cause = EtcdError.cause(of: error)
-            throw Self.neverConnected(error)
-                ? EtcdError.unreachable(cause: cause) : EtcdError.noAnswer(cause: cause)
-        }
+        let response = try await routes.execute(request, timeout: timeout)
         guard response.status != .ok else { return response }
         throw try await refusal(response)
-    }
-
-    /// Whether an error says that no byte of the request can have been sent.
-    private static func neverConnected(_ error: any Error) -> Bool {
-        if error is NIOConnectionError { return true }
-        if let error = error as? IOError {
-            return [ECONNREFUSED, EHOSTUNREACH, ENETUNREACH, EADDRNOTAVAIL].contains(
-                error.errnoCode)
-        }
-        guard let error = error as? HTTPClientError else { return false }
-        return error == .connectTimeout || error == .getConnectionFromPoolTimeout
     }
 
     private func refusal(_ response: HTTPClientResponse) async throws -> EtcdError {

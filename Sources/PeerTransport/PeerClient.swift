@@ -18,6 +18,7 @@ package final class PeerClient: PeerNetwork {
     private static let patience = Duration.seconds(30)
     private static let answerByteCountLimit = 1 << 20
 
+    package let hosts = HostAddresses()
     private let credentials: PeerCredentials
     private let workers: WorkerPool
     private let silent = Mutex(SilentPeers())
@@ -26,7 +27,8 @@ package final class PeerClient: PeerNetwork {
 
     package init(credentials: PeerCredentials, workers: WorkerPool, timers: Timers = Timers()) {
         connectTimeout = timers.connect
-        connections = PeerConnectionPool(credentials: credentials, connectTimeout: timers.connect)
+        connections = PeerConnectionPool(
+            credentials: credentials, hosts: hosts, connectTimeout: timers.connect)
         self.credentials = credentials
         self.workers = workers
     }
@@ -34,6 +36,12 @@ package final class PeerClient: PeerNetwork {
     /// Whether a peer kept somebody waiting in vain a moment ago: better ask another one first.
     package func isSilent(_ peer: PeerID) -> Bool {
         silent.withLock { $0.contains(peer, at: .now) }
+    }
+
+    /// Resolves the host of a peer's address in the background.
+    package func refreshHost(of address: String) {
+        guard let destination = PeerConnectionPool.Destination(nil, at: address) else { return }
+        hosts.refresh(destination.host)
     }
 
     package func endCalls(to peer: PeerID) { connections.endCalls(to: peer) }
@@ -161,7 +169,8 @@ package final class PeerClient: PeerNetwork {
             throw PeerError.notJoined(address, cause: "the address has no port")
         }
         let connections = PeerConnectionPool(
-            credentials: credentials, connectTimeout: max(.seconds(3), connectTimeout))
+            credentials: credentials, hosts: hosts, connectTimeout: max(.seconds(3), connectTimeout)
+        )
         let call = PeerCall(
             .clusterInfo, timeout: .seconds(10), responseByteLimit: Self.answerByteCountLimit)
         do {

@@ -39,14 +39,19 @@ final class PeerConnectionPool: Sendable {
         var idle: [Destination: [Connection]] = [:]
     }
 
+    /// For the first lookup of a host. The C library waits 5 s for each of up to three name servers.
+    private static let lookupTimeout = Duration.seconds(15)
+
     private let credentials: PeerCredentials
+    private let hosts: HostAddresses
     private let connectTimeout: Duration
     /// Connections open and close on several event loops.
     private let state = Mutex(State())
     /// By whether they check the server's name.
     private let contexts = Mutex<[Bool: NIOSSLContext]>([:])
 
-    init(credentials: PeerCredentials, connectTimeout: Duration) {
+    init(credentials: PeerCredentials, hosts: HostAddresses, connectTimeout: Duration) {
+        self.hosts = hosts
         self.credentials = credentials
         self.connectTimeout = connectTimeout
     }
@@ -70,7 +75,9 @@ final class PeerConnectionPool: Sendable {
                 continue
             }
         }
-        let connection = try connect(to: destination, callTimeout: call.timeout)
+        let addresses = try await hosts.addresses(
+            of: destination.host, timeout: min(call.timeout, Self.lookupTimeout))
+        let connection = try connect(to: destination, at: addresses, callTimeout: call.timeout)
         return try await perform(call, on: connection, deadline: deadline)
     }
 
@@ -113,7 +120,9 @@ final class PeerConnectionPool: Sendable {
 
     // MARK: Connecting
 
-    private func connect(to destination: Destination, callTimeout: Duration) throws
+    private func connect(
+        to destination: Destination, at addresses: [SocketAddress], callTimeout: Duration
+    ) throws
         -> EventLoopFuture<Connection>
     {
         let context = try context(checksName: destination.peer != nil)
@@ -121,6 +130,7 @@ final class PeerConnectionPool: Sendable {
         // On the event loop, the connection is registered before its handshake can end it.
         return loop.flatSubmit {
             self.bootstrap(on: loop, for: destination.peer, context: context)
+                .resolver(FixedResolver(addresses: addresses, loop: loop))
                 .connectTimeout(TimeAmount(min(self.connectTimeout, callTimeout)))
                 .connect(host: destination.host, port: destination.port)
                 .flatMap { channel in ConnectionSilence.notice(on: channel).map { channel } }

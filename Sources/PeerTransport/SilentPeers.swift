@@ -35,6 +35,7 @@ struct SilentPeers {
         switch error {
         case PeerCallError.connectTimeout, PeerCallError.stalled: true
         case let error as IOError: [ETIMEDOUT, EHOSTUNREACH, ENETUNREACH].contains(error.errnoCode)
+        case let error as HostLookupError: error.cause == nil
         default: false
         }
     }

@@ -53,10 +53,10 @@ final class ScriptedPeer: Sendable {
 
     var connectionCount: Int { accepted.channels.withLock { $0.count } }
 
-    func makePool() throws -> PeerConnectionPool {
+    func makePool(hosts: HostAddresses = HostAddresses()) throws -> PeerConnectionPool {
         PeerConnectionPool(
             credentials: try PeerCredentials(secret: secret, identity: PeerIdentity()),
-            connectTimeout: .seconds(120))
+            hosts: hosts, connectTimeout: .seconds(120))
     }
 
     /// Returns once the other side has acknowledged it.

@@ -22,7 +22,7 @@ extension HealthModel {
             guard observed.hasQuorum else { return issue }
             if cause != nil {
                 issue.remedy =
-                    "start it; if it is running, check its cluster.advertise, the firewall and both clocks"
+                    "start it; if it is running, check its cluster.advertise, DNS, the firewall and both clocks"
             } else if member.isInMaintenance {
                 issue.message += " for maintenance"
                 issue.remedy = "start it, or let repair begin with"
