@@ -34,25 +34,42 @@ package struct EtcdRange: Sendable {
     }
 }
 
-/// One key, or all that begin alike.
+/// One key, or a range of keys. A prefix is not empty and not all 0xFF.
 package enum EtcdKeys: Equatable, Sendable {
     case one([UInt8])
-    /// Not empty and not all 0xFF.
     case beginning([UInt8])
+    /// All keys that sort before those with this prefix.
+    case before([UInt8])
+    /// All keys that sort after those with this prefix.
+    case after([UInt8])
+
+    /// The smallest key. As the end of a range, etcd takes it for no limit.
+    private static let unbounded: [UInt8] = [0]
 
     var first: [UInt8] {
         switch self {
         case .one(let key), .beginning(let key): key
+        case .before: Self.unbounded
+        case .after(let prefix): Self.firstKey(after: prefix)
         }
     }
 
     /// The first key behind them; `nil` for one key.
     var end: [UInt8]? {
-        guard case .beginning(var prefix) = self else { return nil }
-        while prefix.last == 0xFF { prefix.removeLast() }
-        precondition(!prefix.isEmpty, "no key lies behind this prefix")
-        prefix[prefix.count - 1] += 1
-        return prefix
+        switch self {
+        case .one: nil
+        case .beginning(let prefix): Self.firstKey(after: prefix)
+        case .before(let prefix): prefix
+        case .after: Self.unbounded
+        }
+    }
+
+    private static func firstKey(after prefix: [UInt8]) -> [UInt8] {
+        var key = prefix
+        while key.last == 0xFF { key.removeLast() }
+        precondition(!key.isEmpty, "no key lies behind this prefix")
+        key[key.count - 1] += 1
+        return key
     }
 }
 

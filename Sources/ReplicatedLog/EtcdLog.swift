@@ -39,7 +39,7 @@ package final class EtcdLog: ClusterLog {
     private let keys: EtcdLogKeys
     private let limits: Limits
     private let process: ProcessNonce
-    private let compactsOnTrim: Bool
+    private let compaction: EtcdCompaction
     private let head: EtcdLogHead
     private let newest: SharedQuery<LogIndex>
     private let feed: Mutex<EtcdLogFeed?>
@@ -52,12 +52,11 @@ package final class EtcdLog: ClusterLog {
     /// - Parameters:
     ///   - namespace: Begins all keys, so that several clusters may share one etcd.
     ///   - process: Marks the key by which this peer lives.
-    ///   - compactsOnTrim: Compaction discards the history of all keys, other applications' included.
     package init(
         client: EtcdClient, namespace: String = "ingestd", limits: Limits = Limits(),
-        process: ProcessNonce = ProcessNonce(), compactsOnTrim: Bool = true
+        process: ProcessNonce = ProcessNonce(), compaction: EtcdCompaction = .always
     ) {
-        self.compactsOnTrim = compactsOnTrim
+        self.compaction = compaction
         self.process = process
         self.client = client
         let keys = EtcdLogKeys(namespace: namespace)
@@ -133,6 +132,7 @@ package final class EtcdLog: ClusterLog {
 
     private func isCompacted(through revision: UInt64) async -> Bool {
         do {
+            guard try await !compaction.isSuspended(on: client) else { return false }
             try await client.compact(through: revision)
             return true
         } catch {
@@ -324,7 +324,7 @@ package final class EtcdLog: ClusterLog {
                     timeout: limits.answerTimeout)
             }
             // etcd keeps deleted keys until it is compacted.
-            if compactsOnTrim, forgotten > 0 {
+            if forgotten > 0, try await compaction.isAllowed(on: client) {
                 try await client.ensureCompacted(through: forgotten)
             }
         } catch {

@@ -8,14 +8,18 @@ package struct EtcdStorageStatus: Equatable, Sendable {
     package var isFull = false
     /// Why etcd does not let this peer compact it.
     package var compactionRefusal: String?
+    /// Other applications may use etcd, so the peers compact it only when it is full.
+    package var isCompactionSuspended = false
 
     package init() {}
 
-    /// - Parameter compacts: Whether the peers are configured to compact etcd.
-    package init(probing client: EtcdClient, isManaged: Bool, compacts: Bool) async throws {
+    package init(probing client: EtcdClient, isManaged: Bool, compaction: EtcdCompaction)
+        async throws
+    {
         self.isManaged = isManaged
         isFull = try await !client.membersWithoutSpace().isEmpty
-        guard compacts, !isManaged else { return }
+        guard compaction == .unlessShared else { return }
+        isCompactionSuspended = try await compaction.isSuspended(on: client)
         do {
             // Only one peer trims the log, but each can test the permission: revision 1 is the
             // empty store, so this discards nothing.

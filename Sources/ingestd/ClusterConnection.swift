@@ -6,6 +6,7 @@ import Foundation
 import IngestAPI
 import IngestServer
 import Logging
+import NIOCore
 import NIOSSL
 import PeerRuntime
 import PeerTransport
@@ -26,7 +27,12 @@ struct ClusterConnection: Sendable {
     private let defaults: (copyCount: Int?, erasure: ErasureParameters?)
     private let process = ProcessNonce()
 
-    private var namespace: String { "ingestd-" + settings.secret.fingerprint }
+    private var namespace: String { EtcdCompaction.keyPrefix + settings.secret.fingerprint }
+
+    var compaction: EtcdCompaction {
+        guard settings.compactsEtcd else { return .never }
+        return managed == nil ? .unlessShared : .always
+    }
 
     init(
         _ configuration: DaemonConfiguration, _ settings: ClusterConfiguration,
@@ -39,12 +45,15 @@ struct ClusterConnection: Sendable {
             secret: settings.secret.current, alsoTrusting: settings.secret.other?.secret,
             identity: identity, addresses: [host, "127.0.0.1", "::1", "localhost"])
         peers = PeerClient(credentials: credentials, workers: workers, timers: configuration.timers)
+        let resolver: EtcdRoutes.Resolver = { [hosts = peers.hosts] host, timeout in
+            try await hosts.addresses(of: host, timeout: timeout).compactMap(\.ipAddress)
+        }
         let file: ClusterFile
         switch settings.etcd {
         case .given(let access, let tls):
             etcd = EtcdClient(
                 endpoints: access.endpoints, settings: Self.etcdConnections(tls),
-                login: access.login)
+                login: access.login, resolver: resolver)
             managed = nil
             needsOtherServers = true
             return
@@ -52,14 +61,16 @@ struct ClusterConnection: Sendable {
         }
         needsOtherServers = file.joins != nil || file.endpoints.count > 1
         etcd = EtcdClient(
-            endpoints: [], settings: Self.etcdConnections(credentials.clientConfiguration))
+            endpoints: [], settings: Self.etcdConnections(credentials.clientConfiguration),
+            resolver: resolver)
         managed = ManagedEtcd(
             settings: EtcdSettings(
                 dataDirectory: configuration.dataDirectory, peer: identity.peer,
                 token: settings.secret.fingerprint, clientAddress: settings.etcdClientAddress,
                 memberAddress: settings.etcdPeerAddress, advertisedHost: host,
                 quotaByteCount: settings.etcdQuotaByteCount, credentials: credentials),
-            file: file, client: etcd, namespace: "ingestd-" + settings.secret.fingerprint,
+            file: file, client: etcd,
+            namespace: EtcdCompaction.keyPrefix + settings.secret.fingerprint,
             peerClient: peers, cluster: settings.secret.fingerprint, process: process,
             gracePeriod: settings.gracePeriod, timers: configuration.timers, log: log)
     }
@@ -72,16 +83,14 @@ struct ClusterConnection: Sendable {
     }
 
     func makeLog() -> EtcdLog {
-        EtcdLog(
-            client: etcd, namespace: namespace, process: process,
-            compactsOnTrim: settings.compactsEtcd)
+        EtcdLog(client: etcd, namespace: namespace, process: process, compaction: compaction)
     }
 
     var probes: EtcdProbes {
         var probes = EtcdProbes()
         probes.storage = {
             try await EtcdStorageStatus(
-                probing: etcd, isManaged: managed != nil, compacts: settings.compactsEtcd)
+                probing: etcd, isManaged: managed != nil, compaction: compaction)
         }
         if let managed {
             probes.voters = { try await managed.voters() }
@@ -98,6 +107,7 @@ struct ClusterConnection: Sendable {
         info.copies = defaults.copyCount
         info.areCopiesChosen = defaults.copyCount != nil
         info.erasure = defaults.erasure?.description
+        info.s3Keys = settings.secret.s3KeyFingerprints
         return info
     }
 }

@@ -235,6 +235,14 @@ final class Daemon: Sendable {
                 group.addTask { [log] in try await certificate.watch(log) }
             }
             group.addTask { [self] in try await keeper.run(log) }
+            if let cluster {
+                group.addTask { [peer] in
+                    try await cluster.refreshAddresses(ofMembersIn: peer.driver)
+                }
+                group.addTask { [log, interval = configuration.timers.history] in
+                    try await cluster.reclaimEtcdSpace(every: interval, log: log)
+                }
+            }
             if let tracer { group.addTask { await tracer.exporter.run() } }
         }
     }

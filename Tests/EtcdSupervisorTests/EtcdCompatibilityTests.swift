@@ -54,7 +54,8 @@ import Testing
     @Test(arguments: [false, true])
     func aTrimCompactsOnlyIfEnabled(compacts: Bool) async throws {
         let server = try EtcdServer()
-        let log = EtcdLog(client: server.client, limits: .patient, compactsOnTrim: compacts)
+        let log = EtcdLog(
+            client: server.client, limits: .patient, compaction: compacts ? .always : .never)
         defer { log.close() }
         _ = try await log.history()
         let command = try Sample.join(1)

@@ -62,7 +62,8 @@ import Testing
                 : .success(#"{"header": {}}"#)
         }
         let status = try await EtcdStorageStatus(
-            probing: EtcdClient(endpoints: [server.url]), isManaged: false, compacts: compacts)
+            probing: EtcdClient(endpoints: [server.url]), isManaged: false,
+            compaction: compacts ? .unlessShared : .never)
         #expect(status.compactionRefusal == (isReported ? "cannot compact: the reason" : nil))
         #expect(server.paths.contains("/v3/kv/compaction") == compacts)
     }

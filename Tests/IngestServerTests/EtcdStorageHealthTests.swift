@@ -23,6 +23,13 @@ struct EtcdStorageHealthTests {
         #expect(report.issues.first?.remedy.contains(remedy) == true)
     }
 
+    @Test func aSharedEtcdGetsANote() throws {
+        let report = try assess { $0.etcdStorage.isCompactionSuspended = true }
+        #expect(report.health == "healthy")
+        #expect(report.notes.contains { $0.contains("other applications") })
+        #expect(try !assess { _ in }.notes.contains { $0.contains("other applications") })
+    }
+
     @Test func aRefusedCompactionDegradesTheCluster() throws {
         let report = try assess { $0.etcdStorage.compactionRefusal = "permission denied" }
         #expect(report.health == "degraded")

@@ -29,4 +29,14 @@ extension HealthModel {
         }
         return issues
     }
+
+    var etcdStorageNotes: [String] {
+        let storage = observed.etcdStorage
+        guard storage.isCompactionSuspended, storage.compactionRefusal == nil else { return [] }
+        return [
+            "etcd has keys of other applications, or hides keys from this peer, so ingestd compacts "
+                + "it only when it is out of space, which interrupts writes; enable etcd's "
+                + "auto-compaction and set cluster.etcd-compact to false"
+        ]
+    }
 }

@@ -24,7 +24,7 @@ struct HealthModel {
             voterNotes, protectionNotes, placementNotes, recoveryNotes, unknownFileNotes,
             clockNotes, versionNotes, settingNotes, diskNotes, maintenanceNotes, uploadNotes,
             importNotes, decompressionNotes, balanceNotes, rotationNotes, encryptionNotes,
-            scrubNotes, nameNotes, fileSystemNotes, labelNotes,
+            scrubNotes, nameNotes, fileSystemNotes, labelNotes, etcdStorageNotes,
         ]
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
