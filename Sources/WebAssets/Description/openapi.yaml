@@ -39,7 +39,7 @@ paths:
       parameters: &import
         - {name: format, in: query, description: 'tar unpacks a plain, gzip, zstd, xz or bzip2 archive, which is the body or the only file of the form', schema: {enum: [unixfs, car, tar], default: unixfs}}
         - &addMaxExpansion {name: max-expansion, in: query, description: 'With format=tar: refuse an archive that unpacks to more than this many times its size plus 1 GiB; 0 for no limit. Default: 200', schema: {type: integer, minimum: 0}}
-        - &addProfile {name: profile, in: query, schema: {enum: [unixfs-v0-2015, unixfs-v1-2025]}}
+        - &addProfile {name: profile, in: query, description: 'Without it, cid-version and cid-options, a new version inherits the CID options that the request omits, except on /api/v0/add', schema: {enum: [unixfs-v0-2015, unixfs-v1-2025]}}
         - {name: name, in: query, description: 'The dataset that gets a new version. Omitted redundancy, allocations, shard size and metadata are those of its policy', schema: {type: string, maxLength: 255}}
         - {name: target, in: query, description: 'Put the upload at this path of the dataset instead of replacing the dataset. Below a path that ends in a slash, each top-level part keeps its name. CID options default to those of the dataset', schema: {type: string}}
         - {name: dataset-id, in: query, description: 'With a target, the id of GET /edits/target. The upload edits that dataset even after a rename, and fails if it was removed', schema: {type: integer}}

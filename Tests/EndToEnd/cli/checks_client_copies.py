@@ -220,7 +220,7 @@ def a_copy_is_compared_listed_and_selected(bench):
         expect(set(files_in(copy)) == {'scan[1].tif', 'd/z'}, 'wrong files: %s', files_in(copy))
 
         write_tree(copy, {'d/z': b'LAST', 'new': b'', 'new.log': b'', '.git/config': b''})
-        compare = ['diff', root, '--local', copy, '--ignore', '*.log', '--exit-code']
+        compare = ['diff', root, '--local', copy, '--ignore', '*.log', '--no-hidden', '--exit-code']
         lines = client.run(*compare, status=VERIFICATION_FAILED)[0].splitlines()
         expect(lines == ['- a', '- d/large', 'M d/z', '+ new'], 'wrong differences: %s', lines)
         update = ['get', '--update', '--delete', '--exclude', '*.log', root]

@@ -112,14 +112,15 @@ def the_paths_of_a_resumed_add_count_as_one_version(bench):
     with bench.daemon() as daemon:
         client = Client(bench, daemon.api)
         client.add('--name', 'survey', write(bench.directory / 'old', {'f': b'old'}))
-        add = ['add', '--name', 'survey', '--if-version', 1, '--jobs', 2, *paths]
+        add = ['add', '--name', 'survey', '--if-version', 1, *paths]
         command = client.start(*add, '--limit-upload', '100KB')
         eventually(lambda: list(bench.directory.glob('state/*/uploads/*/upload.json')), 'no upload was saved')
         command.process.send_signal(signal.SIGINT)
         command.end(INTERRUPTED)
         expect('resuming upload' in client.run(*add)[1], 'the upload started over')
-        client.run('prune', 'survey', '--keep-last', 1)
-        expect(numbers(client, 'survey') == [3, 2], 'prune left %s', numbers(client, 'survey'))
+        expect(numbers(client, 'survey') == [2, 1], 'the versions are %s', numbers(client, 'survey'))
+        for name, content in contents.items():
+            daemon.expect_reads(f'survey/{name}/f', content)
 
 
 def names_and_prune_work_at_cluster_version_2(bench):

@@ -80,19 +80,20 @@ def all_unreadable_files_are_listed_before_any_upload(bench):
         expect(root == HELLO_AS_A, 'without the unreadable files the root is %s', root)
 
 
-def a_pattern_that_repeats_the_source_gets_a_warning(bench):
+def a_pattern_that_repeats_the_source_is_refused(bench):
     tree = bench.directory / 'tree'
     (tree / 'private').mkdir(parents=True)
     with bench.daemon() as daemon:
         client = Client(bench, daemon.api)
 
-        def messages(command, pattern):
-            return shell(bench, client, f'"$0" {command} --exclude "{pattern}"').stderr
+        def messages(command, pattern, status=0):
+            return shell(bench, client, f'"$0" {command} --exclude "{pattern}"', status).stderr
 
         for command in 'add --only-hash tree', 'put tree set/':
             for pattern in 'tree/private', './tree/private', tree / 'private':
-                said = messages(command, pattern)
+                said = messages(command, pattern, LOCAL)
                 expect("write '/private'" in said, '%s with %s prints %r', command, pattern, said)
+        expect(not daemon.pins(), 'something was stored')
         (tree / 'tree').mkdir()
         for pattern in 'tree/private', '/private', 'tree', '*.log':
             said = messages('add --only-hash tree', pattern)
@@ -184,5 +185,5 @@ CHECKS = [
     pipes_given_as_paths_are_read, paths_need_not_be_utf8, all_unreadable_files_are_listed_before_any_upload,
     commands_accept_dataset_names, receipts_survive_editors_but_not_edits, get_exports_a_verified_car,
     control_characters_never_reach_a_terminal,
-    a_pattern_that_repeats_the_source_gets_a_warning, an_unknown_command_gets_the_nearest_one,
+    a_pattern_that_repeats_the_source_is_refused, an_unknown_command_gets_the_nearest_one,
     a_shard_size_without_a_unit_and_the_address_of_the_web_ui_get_warnings]

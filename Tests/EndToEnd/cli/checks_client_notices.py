@@ -114,10 +114,10 @@ def a_conditional_add_of_several_paths_can_be_repeated(bench):
     with bench.daemon(environment={'INGESTD_STORAGE_CAPACITY': '3MiB'}) as daemon:
         client = Client(bench, daemon.api)
         client.run(*words, status=NO_SPACE)
-        expect(numbers(client, 'set') == [1], 'the first path is no version')
+        expect(not daemon.pins(), 'a part of the paths was stored')
         write(paths[1], {'f': b'b'})
         client.run(*words)
-        expect(numbers(client, 'set') == [2, 1], 'the versions are %s', numbers(client, 'set'))
+        expect(numbers(client, 'set') == [1], 'the versions are %s', numbers(client, 'set'))
         client.run(*words, status=REFUSED)
 
 

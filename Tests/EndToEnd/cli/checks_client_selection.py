@@ -38,7 +38,7 @@ def get_refuses_a_symlink_root_and_lists_what_it_cannot_create(bench):
     link.symlink_to(bench.directory)
     with bench.daemon() as daemon:
         client = Client(bench, daemon.api)
-        root = client.add(link)
+        root = client.add('--no-dereference-symlinks', link)
         error = client.run('get', root, '-o', copy, status=LOCAL)[1]
         expect('--allow-symlink' in error and not copy.is_symlink(), 'unexpected error: %s', error)
         client.run('get', root, '--allow-symlink', '-o', copy)
@@ -72,10 +72,10 @@ def add_skips_its_own_files_and_names_what_it_lacks(bench):
     with bench.daemon() as daemon:
         client, unset = Client(bench, daemon.api), {'XDG_CACHE_HOME': '', 'XDG_STATE_HOME': ''}
         words = ['add', '-Q', '--name', 'home', home]
-        roots = {client.run(*words, '--hidden', HOME=str(home), **unset)[0] for _ in range(2)}
+        roots = {client.run(*words, HOME=str(home), **unset)[0] for _ in range(2)}
         expect(len(roots) == 1, 'the hash cache changed the root: %s', roots)
         error = client.run(*words, HOME='', **unset)[1]
-        expect('array/.zarray' in error and 'no hash cache' in error, 'missing warnings: %s', error)
+        expect('no hash cache' in error, 'missing warning: %s', error)
 
 
 CHECKS = [

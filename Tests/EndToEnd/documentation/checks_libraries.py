@@ -41,7 +41,7 @@ def an_outside_package_hashes_uploads_edits_and_downloads_a_directory(bench):
     run('swift', 'build', '--product', 'example', '--disable-index-store', '-debug-info-format', 'none', cwd=package)
     with bench.daemon() as daemon:
         client = Client(bench, daemon.api)
-        root = client.add('--only-hash', '--hidden', tree)
+        root = client.add('--only-hash', tree)
         blocks = [
             f'{text_of_cid(block_of(RAW, data)[0])} shard {number}'
             for number, data in enumerate([b'hello\n', b'world\n'])]

@@ -1,4 +1,4 @@
-"""Random edits, S3 writes, renames, policy changes and kills on a cluster, compared after each step with a model.
+"""Random edits, S3 writes, rollbacks, renames, policy changes and kills on a cluster, compared with a model.
 
 The seed determines the operations, but neither their timing nor the placement of shards.
 """
@@ -11,6 +11,7 @@ from edit_model.disks import Disks
 from edit_model.ending import Ending
 from edit_model.faults import start_all
 from edit_model.inputs import CompressibleInputs, Inputs
+from edit_model.rollbacks import Rollbacks
 from edit_model.sequence import Sequence
 from edit_model.service import Endpoint
 
@@ -44,6 +45,7 @@ def _run(bench, compresses):
     run = Sequence(bench, cluster, endpoints, inputs, Disks(lambda: [peer.directory for peer in cluster.peers]))
     ending = Ending(bench, cluster, run.comparison, inputs)
     weights = run.weights | ({run.management.set_compression: 10} if compresses else {})
+    weights[Rollbacks(run.comparison, inputs).rollback] = 8
     bench.note = f'{peer_count} peers, grace period {grace}'
     with cluster, run.reporting(bench.note):
         start_all(cluster)

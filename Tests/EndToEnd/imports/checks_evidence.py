@@ -92,7 +92,7 @@ def symlinks_are_followed_only_within_the_allowed_prefixes(bench):
     (snapshot / 'd').symlink_to('../blobs')
     with bench.daemon(environment=settings(bench, 'http://127.0.0.1:1', f'file://{share}/')) as daemon:
         client, url = Importer(bench, daemon), f'file://{snapshot}/'
-        for words in ('import', url, 'links'), ('add', snapshot):
+        for words in ('import', url, 'links'), ('add', '--only-hash', snapshot):
             expect('1 more are symlinks that point outside' in client.run(*words)[1], '%s does not warn', words)
         root = client.job('--dereference-symlinks', url, 'files')['root']
         expect(read_tree(daemon.api, root) == {'a': b'1', 'd/1': b'1'}, 'the targets are not stored')
