@@ -23,6 +23,9 @@ public struct UploadOptions: Sendable {
     public var base = UploadBase.newestVersion
     /// Reads every file, even if the hash cache lists it as unchanged.
     public var rehashes = false
+    /// Lets a single file replace a directory, and a tree without files replace one with files.
+    /// Otherwise such an upload fails with `would-replace`.
+    public var replaces = false
     public var redundancy: Redundancy?
     /// The size limit for the blocks of one shard.
     public var shardByteCount: Int?
@@ -45,6 +48,7 @@ public struct UploadOptions: Sendable {
         values["name"] = name
         values["message"] = message
         values["if-version"] = ifVersion?.description
+        values["replace"] = replaces ? "true" : nil
         values["shard-size"] = shardByteCount?.description
         values["compress"] = compress?.description
         values["expire-in"] = lifetime.map { "\($0.components.seconds)s" }

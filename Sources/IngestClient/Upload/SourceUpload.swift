@@ -62,6 +62,7 @@ package struct SourceUpload: Sendable {
     ) {
         self.input = input
         self.parameters = parameters
+        if input.stream != nil { self.parameters.terms.isPiped = true }
         self.identity = identity
         self.context = context
         live = input.live ?? LiveFiles(keepsGoing: false)

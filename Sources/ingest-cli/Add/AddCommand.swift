@@ -149,6 +149,7 @@ struct AddCommand: AsyncParsableCommand {
         if isWrapped {
             items.append(QueryItem(name: "wrap-with-directory", value: "true"))
         }
+        if sourceFlags.replace { items.append(QueryItem(name: "replace", value: "true")) }
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)
         return try AddParameters(parsing: items, now: WallTime(seconds: Int64(now.tv_sec)))
@@ -246,8 +247,9 @@ struct AddCommand: AsyncParsableCommand {
             if let warning = target.cidOptionsWarning(for: completed) {
                 Console.shared.warn(warning)
             }
-            try await ReplacementWarning.show(
-                for: inputs, parameters, replacing: target.entry, context.client)
+            for input in inputs {
+                try await context.checkReplacement(of: target, by: input, completed)
+            }
             return (target, completed)
         } catch ClientError.unreachable where dryRun {
             // The plan reports what it omits without a service.

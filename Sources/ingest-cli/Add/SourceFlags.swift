@@ -49,7 +49,13 @@ struct SourceFlags: ParsableArguments {
                 + "exits with 0."))
     var stdinFromCommand = false
 
-    @Flag(help: "Fail and store nothing if standard input or a pipe is empty. Default: warn.")
+    @Flag(
+        help: ArgumentHelp(
+            "Let an empty pipe or a source without files replace content, and, with add, a single "
+                + "file replace a directory."))
+    var replace = false
+
+    @Flag(help: "Refuse an empty pipe or standard input even if it would replace nothing.")
     var failIfEmpty = false
 
     @Option(
