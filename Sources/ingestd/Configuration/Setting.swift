@@ -122,8 +122,8 @@ struct Setting: Sendable {
     static let etcd = Setting(
         name: "cluster.etcd", defaultValue: "",
         help: """
-            Comma-separated client URLs of an external etcd for the cluster log. If it is shared,
-            see cluster.etcd-compact. Empty: the peers manage etcd (init --cluster and --join).
+            Comma-separated client URLs of an external etcd for the cluster log.
+            Empty: the peers manage etcd (init --cluster and --join).
             """)
     static let etcdAuthority = Setting(
         name: "cluster.etcd-authority", defaultValue: "",
@@ -142,9 +142,10 @@ struct Setting: Sendable {
         help: "File with the password of cluster.etcd-user.")
     static let etcdCompact = Setting(
         name: "cluster.etcd-compact", defaultValue: "true", comparedAs: .flag,
-        help: "Compact etcd after trimming the log, which discards the history of all its keys.\n"
-            + "If other applications share the etcd, or cluster.etcd-user lacks the root role,\n"
-            + "set false and enable its auto-compaction.")
+        help: """
+            Compact an external etcd while it has no keys of other applications, and whenever it is
+            out of space. Set false if etcd has auto-compaction.
+            """)
     static let etcdClientListen = Setting(
         name: "cluster.etcd-client-listen", defaultValue: "0.0.0.0:9097",
         help: "Address and port of the managed etcd for client traffic from peers.")
