@@ -1755,6 +1755,7 @@ paths:
                 required: [entries]
                 properties:
                   next: {type: string, description: The value of after for the next page. Absent if no entry follows.}
+                  restricted: {type: boolean, description: 'Present if the token is not an admin, so that entries may be hidden.'}
                   entries:
                     type: array
                     items:
