@@ -7,6 +7,8 @@ package struct ShardRoom: Equatable, Sendable {
     package static let smallestByteCount = (1 << 20) + 65_536
     /// A shard takes this fraction of the space, unless that is scarce.
     package static let divisor = 8
+    /// The default of 16 concurrent uploads then leaves at most 5 % of the space reserved and unused.
+    package static let pipeDivisor = 16 * 20
     /// The file of a shard with the lowest `cluster.shard-size`.
     private static let smallShardByteCount = 5 << 20
 
@@ -60,6 +62,9 @@ package struct ShardRoom: Equatable, Sendable {
     package var shareByteCount: Int {
         max(min(byteCount, Self.smallShardByteCount), byteCount / Self.divisor)
     }
+
+    /// The most that a shard of unknown length reserves at first, unless its first block is larger.
+    package var pipeByteCount: Int { byteCount / Self.pipeDivisor }
 
     /// The most that a shard reserves before its first block.
     ///

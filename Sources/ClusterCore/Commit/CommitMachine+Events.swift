@@ -64,8 +64,14 @@ extension CommitMachine {
     package enum Event: Equatable, Sendable {
         /// Opens a new upload. A resumed upload starts with replayed shards instead.
         case open
-        /// - Parameter isReplay: The journal says that the shard's first block is already written.
-        case beginShard(storedByteCount: Int, isReplay: Bool)
+        /// - Parameters:
+        ///   - isReplay: The journal says that the shard's first block is already written.
+        ///   - blockByteCount: The size of that block.
+        case beginShard(storedByteCount: Int, isReplay: Bool, blockByteCount: Int = 1 << 20)
+        /// Follows a `beginShard` that was refused for lack of space. Other uploads may have taken
+        /// what its reservation was sized for, so this reserves only the first block. It does nothing
+        /// for a shard that cannot end early.
+        case beginSmallestShard(blockByteCount: Int)
         /// The journal is replayed, and new blocks follow.
         case resume
         /// The open shard's file is about to exceed `OpenShard.writableByteCount`.

@@ -29,7 +29,7 @@ extension CommitMachine {
     }
 
     mutating func beginShard(
-        storedByteCount: Int, isReplay: Bool, in state: PinsetState
+        storedByteCount: Int, isReplay: Bool, blockByteCount: Int, in state: PinsetState
     ) throws(CommitError) -> [Action] {
         let number = shards.count
         // An earlier session may have got further than its last acknowledged offset.
@@ -54,10 +54,27 @@ extension CommitMachine {
         }
         guard !isReplay else { throw .notReserved(shard: number) }
         try checkQuota(adding: Charge(overheadByteCount: Charge.itemByteCount), in: state)
-        let fileByteCount = firstReservation(after: storedByteCount, in: state)
+        var fileByteCount = firstReservation(after: storedByteCount, in: state)
+        if isPipe(in: state) {
+            let limit = ShardRoom.pipeDivisor * fileByteCount
+            let share = state.shardRoom(for: plan.options.policy, upTo: limit).pipeByteCount
+            fileByteCount = min(fileByteCount, max(share, blockByteCount + Self.marginByteCount))
+        }
+        return reserveShard(fileByteCount: fileByteCount)
+    }
+
+    mutating func beginSmallestShard(blockByteCount: Int, in state: PinsetState) -> [Action] {
+        let smallest = blockByteCount + Self.marginByteCount
+        guard case .reserving(let refused) = exchange(&phase, with: .idle), smallest < refused,
+            state.shrinksShards(of: plan.options)
+        else { return [] }
+        return reserveShard(fileByteCount: smallest)
+    }
+
+    private mutating func reserveShard(fileByteCount: Int) -> [Action] {
         phase = .reserving(fileByteCount: fileByteCount)
         let byteCount = byteCountPerPeer(forFile: fileByteCount)
-        return [.perform(.reserveShard(plan.upload, number: number, byteCount: byteCount))]
+        return [.perform(.reserveShard(plan.upload, number: shards.count, byteCount: byteCount))]
     }
 
     mutating func startReservedShard(
@@ -172,6 +189,13 @@ extension CommitMachine {
         (plan.options.base != nil || plan.leader != nil) && plan.options.expectedByteCount == nil
     }
 
+    /// Whether the upload may end or pause at any byte, and its shards may end early. What it has
+    /// reserved and not used is then denied to the others.
+    private func isPipe(in state: PinsetState) -> Bool {
+        plan.options.expectedByteCount == nil && plan.leader == nil
+            && state.shrinksShards(of: plan.options)
+    }
+
     /// A stream's reservation starts with one request of the client, and then doubles.
     private static let streamSteps = (16 << 20)...(64 << 20)
 
@@ -200,7 +224,9 @@ extension CommitMachine {
             let step = isStreamWithAmpleSpace(in: state) ? Self.streamSteps.lowerBound : 0
             bounds.append(step + Self.framingByteCount)
         }
-        if shards.isEmpty, fitsOnlyAsReplicas(in: state) {
+        let isSmall =
+            plan.options.shardLimitByteCount ?? .max < ErasureScheme.smallestShardByteCount
+        if shards.isEmpty || isSmall, fitsOnlyAsReplicas(in: state) {
             bounds.append(ErasureScheme.smallestShardByteCount - 1)
         }
         let byteCount = min(
@@ -263,12 +289,14 @@ extension CommitMachine {
     }
 
     /// A reservation that outgrows a disk moves to another one, where the shard may survive less. So
-    /// a guess takes only a small part of what its fullest holder has left.
+    /// a guess takes only a small part of what its fullest holder has left, and concurrent uploads
+    /// share that part.
     private func harmlessReservation(atLeast needed: Int, in state: PinsetState) -> Int {
         guard let room = roomOnHolders(in: state), room.byteCount >= needed else {
             return needed + Self.marginByteCount
         }
-        let step = max(Self.marginByteCount, (room.byteCount - needed) / 16)
+        let sharerCount = isPipe(in: state) ? max(1, state.reservingUploadCount) : 1
+        let step = max(Self.marginByteCount, (room.byteCount - needed) / (16 * sharerCount))
         let limit = openShard?.mayEndEarly == true ? room.shareByteCount : room.byteCount
         return max(needed, min(needed + step, limit))
     }

@@ -84,8 +84,12 @@ package struct CommitMachine: Sendable {
             try allowance.check(Charge(recordOf: plan.options))
             try checkRemovedData(in: state)
             return [.register, .perform(opening(in: state))]
-        case .beginShard(let storedByteCount, let isReplay):
-            return try beginShard(storedByteCount: storedByteCount, isReplay: isReplay, in: state)
+        case .beginShard(let storedByteCount, let isReplay, let blockByteCount):
+            return try beginShard(
+                storedByteCount: storedByteCount, isReplay: isReplay,
+                blockByteCount: blockByteCount, in: state)
+        case .beginSmallestShard(let blockByteCount):
+            return beginSmallestShard(blockByteCount: blockByteCount, in: state)
         case .resume:
             updateAllowance(in: state)
             // This session may choose another kind of layout, and then fail to store its index.

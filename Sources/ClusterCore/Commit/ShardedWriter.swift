@@ -271,12 +271,24 @@ package final class ShardedWriter {
         let isFirst = try packer.add(blockByteCount: byteCount)
         if isFirst {
             try await closeShard { .closeShard($0) }
-            try await request(.beginShard(storedByteCount: storedByteCount, isReplay: isReplay))
+            try await beginShard(blockByteCount: byteCount, isReplay: isReplay)
             overheadByteCount += Charge.itemByteCount
             sealedEnvelopes = nil
         }
         guard let shard else { preconditionFailure("a block was appended after `seal`") }
         return (shard, isFirst)
+    }
+
+    private func beginShard(blockByteCount: Int, isReplay: Bool) async throws {
+        do {
+            try await request(
+                .beginShard(
+                    storedByteCount: storedByteCount, isReplay: isReplay,
+                    blockByteCount: blockByteCount))
+        } catch let error as CommandRefused where error.refusal.isForLackOfSpace {
+            try await request(.beginSmallestShard(blockByteCount: blockByteCount))
+            if shard == nil { throw error }
+        }
     }
 
     /// Ends the open shard if its holders or the spool lack the space for another block.

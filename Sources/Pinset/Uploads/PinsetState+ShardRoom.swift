@@ -8,6 +8,13 @@ extension PinsetState {
             && options.request?.setsShardLimit == false && reserveAccess(of: options) == .none
     }
 
+    /// The open uploads that hold a reservation, except spare ones.
+    package var reservingUploadCount: Int {
+        openUploads.count { id in
+            manifests[id]?.reservedNumbers.isEmpty == false && uploads[id]?.options.isSpare == false
+        }
+    }
+
     package func shardRoom(for policy: AllocationPolicy, upTo limit: Int) -> ShardRoom {
         ShardRoom(for: policy, among: capacities, in: failureDomain, by: ranking, upTo: limit)
     }
