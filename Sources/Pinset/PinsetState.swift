@@ -88,6 +88,7 @@ package struct PinsetState: Sendable {
     var ungrouped: Set<CID> = []
     /// The shard references that the current command may still release.
     var releaseBudget = Int.max
+    var releases = ReleaseLedger()
 
     /// An empty state.
     ///
@@ -114,6 +115,7 @@ package struct PinsetState: Sendable {
         _ proposed: Command, requestID: RequestID, logTime proposedTime: LogTime, logIndex: LogIndex
     ) -> (Outcome, [Effect]) {
         auditEntries = []
+        releases = ReleaseLedger(for: proposed)
         guard logIndex > appliedIndex else {
             let known = requests.outcome(of: requestID)
             return (known ?? .refused(.alreadyApplied(logIndex: logIndex)), [])

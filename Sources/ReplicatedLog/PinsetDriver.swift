@@ -157,6 +157,11 @@ package actor PinsetDriver: ReplicatedState {
                 outcomes.append((entry.proposal.requestID, outcome))
                 effects += entryEffects
                 audit += contents.state.auditEntries
+                for released in contents.state.unguardedReleases {
+                    logger.error(
+                        "a command has released data without checking its protection; this is a bug",
+                        metadata: ["index": "\(entry.index)", "released": "\(released)"])
+                }
             }
             isAudited.store(contents.state.isAudited, ordering: .relaxed)
             return contents.state.drainChanges()

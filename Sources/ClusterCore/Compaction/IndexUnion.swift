@@ -29,22 +29,21 @@ final class IndexUnion: @unchecked Sendable {
             node: isNode ? bytes.map { .bytes($0) } : nil)
     }
 
-    /// The newest copy of a block counts, because it may have been sent to replace a corrupt one. An
-    /// entry in an unreadable shard counts only if no other copy turns up.
+    /// The best protected copy of a block counts. Of equal ones the newest does, because it may have
+    /// been sent to replace a corrupt one.
     func index(
         of rewrite: LayerRewrite, newShards: [CID], in peer: CommitEnvironment,
         reader: BlockReader
     ) async throws -> IndexReader {
-        let kept = Set(rewrite.shards)
-        let (readable, lost) = (
-            kept.subtracting(rewrite.unreadable), kept.intersection(rewrite.unreadable)
-        )
-        for shards in [readable, lost] where !shards.isEmpty {
-            for layer in rewrite.replaced.reversed() {
-                guard let root = try await peer.driver.read({ $0.layer(layer)?.root }) else {
-                    throw CompactionError.outdated
-                }
-                let index = try await reader.indexes.load(root: root, layout: layer)
+        var indexes: [IndexReader] = []
+        for layer in rewrite.replaced.reversed() {
+            guard let root = try await peer.driver.read({ $0.layer(layer)?.root }) else {
+                throw CompactionError.outdated
+            }
+            indexes.append(try await reader.indexes.load(root: root, layout: layer))
+        }
+        for shards in rewrite.tiers {
+            for index in indexes {
                 try await peer.storage.workers.run { try self.add(index, in: shards) }
             }
         }
@@ -53,6 +52,7 @@ final class IndexUnion: @unchecked Sendable {
 
     private func add(_ index: IndexReader, in shards: Set<CID>) throws {
         let table = try index.shards().map { shards.contains($0) ? $0 : nil }
+        guard table.contains(where: { $0 != nil }) else { return }
         try index.forEachEntry { entry in
             guard let shard = table[entry.extent.shard], try isNew(entry.key, entry.codec) else {
                 return

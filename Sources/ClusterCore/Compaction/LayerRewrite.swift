@@ -18,8 +18,10 @@ package struct LayerRewrite: Equatable, Sendable {
     package let root: CID
     /// The shards of the sources that it keeps, in their order.
     package let shards: [CID]
-    /// Of two entries for one block, the index omits the one in such a shard.
-    package let unreadable: Set<CID>
+    /// The same shards by descending `CopyRank`. Of two entries for one block, the index keeps the
+    /// one in the earlier tier.
+    package let tiers: [Set<CID>]
+    private let hasUnreadableShards: Bool
     /// The stacks to change; `nil` for all that list the sources.
     package let holders: [UploadID]?
     /// Set if it replaces a flat layout, and with that its layer in every stack.
@@ -36,7 +38,8 @@ package struct LayerRewrite: Equatable, Sendable {
         shards = layers.flatMap { state.shardCIDs(ofUpload: $0) }.filter {
             listed.insert($0).inserted
         }
-        unreadable = Set(layers.flatMap(state.unreadableShards))
+        tiers = Self.tiers(of: shards, inLayers: layers, in: state)
+        hasUnreadableShards = layers.contains { !state.unreadableShards(ofLayer: $0).isEmpty }
         holders = nil
     }
 
@@ -81,13 +84,22 @@ package struct LayerRewrite: Equatable, Sendable {
         self.root = root
         self.shards = shards
         replaced = [layer]
-        unreadable = state.unreadableShards(ofLayer: layer)
+        tiers = Self.tiers(of: shards, inLayers: [layer], in: state)
+        hasUnreadableShards = !state.unreadableShards(ofLayer: layer).isEmpty
         holders = stacks
+    }
+
+    private static func tiers(of shards: [CID], inLayers layers: [UploadID], in state: PinsetState)
+        -> [Set<CID>]
+    {
+        let byRank = Dictionary(
+            grouping: state.copyRanks(of: shards, inLayers: layers), by: \.value)
+        return byRank.sorted { $0.key > $1.key }.map { Set($0.value.map(\.key)) }
     }
 
     /// `nil` unless it replaces one layer with an unreadable shard, whose index has a defect.
     func indexDefect(in state: PinsetState) -> IndexDefect? {
-        guard holders != nil, !unreadable.isEmpty else { return nil }
+        guard holders != nil, hasUnreadableShards else { return nil }
         guard let index = state.index(ofLayout: replaced[0]) else { return .missing }
         return state.lostShards(ofLayout: index.upload).isEmpty ? nil : .lost
     }

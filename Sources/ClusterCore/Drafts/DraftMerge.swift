@@ -10,6 +10,8 @@ package struct DraftMerge: Equatable, Sendable {
     /// What a change usually takes in a run and in the framing of a shard.
     package static let changeByteCount = 256
     private static let smallShardByteCount = 4 << 20
+    /// Holds any node of a run. With its framing, such a shard is still stored as replicas.
+    private static let replicatedShardByteCount = ErasureScheme.smallestShardByteCount * 3 / 4
     /// Milliseconds without a write after which an internal draft is merged whole.
     private static let idleTime: UInt64 = 30_000
     private static let smallDraftChangeCount = 4096
@@ -24,6 +26,7 @@ package struct DraftMerge: Equatable, Sendable {
     package let dropsRemovals: Bool
     private let isWholeDraft: Bool
     private var compresses = false
+    private var shardLimitByteCount: Int?
     /// Live blocks are copied out of shards up to this size. Larger shards are listed again.
     package private(set) var copiedShardByteCount: Int
 
@@ -33,12 +36,21 @@ package struct DraftMerge: Equatable, Sendable {
         self.writes = Array(writes)
         dropsRemovals = draft.isInternal && writes.startIndex == 0
         isWholeDraft = writes.count == draft.writes.count
-        copiedShardByteCount = min(
-            Self.smallShardByteCount, (writes.last?.shardLimitByteCount ?? .max) / 2)
+        shardLimitByteCount = writes.last?.shardLimitByteCount
+        copiedShardByteCount = min(Self.smallShardByteCount, (shardLimitByteCount ?? .max) / 2)
         if expectedByteCount > byteLimit { copiedShardByteCount = 0 }
     }
 
+    /// Makes the merge write only the list of changes, in shards that are too small for a code.
+    private mutating func keepShardsSmall() {
+        shardLimitByteCount = min(shardLimitByteCount ?? .max, Self.replicatedShardByteCount)
+        copiedShardByteCount = 0
+    }
+
     /// The merges that are due and can run concurrently, the cheapest first.
+    ///
+    /// Writes that a merge would weaken wait for the end of the outage. Those that are made during
+    /// it can always be merged with each other, so the draft does not fill up.
     ///
     /// - Parameter excluded: Writes that the caller is merging, or has failed to merge.
     package static func due(
@@ -52,8 +64,10 @@ package struct DraftMerge: Equatable, Sendable {
         let fixedLayers = busy.union(state.layersWithUnreadableShards)
         let byteLimit = state.rewriteByteLimit
         let merges = candidates.flatMap { draft -> [DraftMerge] in
+            let restrictions = Dictionary(
+                uniqueKeysWithValues: draft.writes.map { ($0.id, state.mergeRestriction(of: $0)) })
             let segments = draft.writes.split {
-                busy.contains($0.id) || !state.mayMerge($0)
+                busy.contains($0.id) || !state.mayMerge($0) || restrictions[$0.id] == .postponed
                     || !fixedLayers.isDisjoint(with: $0.layers)
             }
             let isWhole = segments.first?.count == draft.writes.count && isIdle(draft, at: now)
@@ -61,6 +75,9 @@ package struct DraftMerge: Equatable, Sendable {
             return groups.map {
                 var merge = DraftMerge($0, of: draft, byteLimit: byteLimit)
                 merge.compresses = $0.contains { state.hasCompressedShards(inLayout: $0.id) }
+                if $0.contains(where: { restrictions[$0.id] == .smallShards }) {
+                    merge.keepShardsSmall()
+                }
                 return merge
             }
         }
@@ -96,7 +113,6 @@ package struct DraftMerge: Equatable, Sendable {
         return .catalog(.discardDraft(draft, ifSequence: writes.last?.sequence))
     }
 
-    private var shardLimitByteCount: Int? { writes.last?.shardLimitByteCount }
     private var weight: Int { writes.reduce(0) { $0 + Self.weight(of: $1) } }
 
     private var expectedByteCount: Int {

@@ -90,13 +90,19 @@ final class DraftMerger: BackgroundWorker {
 
     private func run(_ merge: DraftMerge) async throws {
         monitor.setProgress("merging \(merge.writes.count) writes")
+        var isPostponed = false
         let hasSucceeded = try await monitor.attempt(
             "cannot merge the writes of a draft; retrying", log: peer.log
         ) {
-            if try await DraftMergeJob(merge, reader: reader).run() { monitor.recordSuccess() }
+            do {
+                if try await DraftMergeJob(merge, reader: reader).run() { monitor.recordSuccess() }
+            } catch let refused as CommandRefused where refused.refusal == .weakerPlacement {
+                // A holder has failed, and the state may not know that yet.
+                isPostponed = true
+            }
         }
         work.withLock { $0.runningCount -= 1 }
-        if !hasSucceeded {
+        if isPostponed || !hasSucceeded {
             examine([])
             try await Task.sleep(for: interval * Self.intervalsAfterFailure)
         }

@@ -292,7 +292,8 @@ private struct NodeWriter {
             let links = try bytes.withUnsafeBytes { try DAGLinks.links(of: cid, $0) }
             try await addTargets(of: links, isFlat: isFlat)
         }
-        try await builder.append(cid, bytes)
+        guard memory[cid] != nil else { return try await builder.append(cid, bytes) }
+        try await builder.append(cid, bytes, unlessStrongerIn: held)
     }
 
     func addTargets(of links: [CID], isFlat: Bool) async throws {

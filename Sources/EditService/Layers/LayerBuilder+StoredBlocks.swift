@@ -16,7 +16,10 @@ extension LayerBuilder {
         var shards: [CID] = []
         fileprivate var isListed: Set<CID> = []
         fileprivate var byteCount = 0
-        fileprivate var shardByteCounts: [CID: Int] = [:]
+        /// The sizes of shards whose blocks may be copied, and `Int.max` for other shards.
+        fileprivate var copyableByteCounts: [CID: Int] = [:]
+        /// Whether the new shards may get less protection than stored ones have.
+        fileprivate var mayWeakenCopies: Bool?
         /// Blocks to copy, which are read together.
         fileprivate var copies: [LocatedBlock] = []
         fileprivate var copyByteCount = 0
@@ -48,7 +51,8 @@ extension LayerBuilder {
     ///
     /// - Parameters:
     ///   - source: From `heldReader`.
-    ///   - limit: Blocks are copied out of shards up to this size. Larger ones are borrowed.
+    ///   - limit: Blocks are copied out of shards up to this size. Larger ones are borrowed, and so
+    ///     are those that survive more than the copy would.
     package func take(_ root: CID, from source: DatasetReader, copyingShardsUpTo limit: Int)
         async throws
     {
@@ -71,6 +75,20 @@ extension LayerBuilder {
                 if try mustEnter(root) { try await add(block, nil, copyingShardsUpTo: limit) }
             }
         }
+    }
+
+    /// Like `append`, but borrows a stored copy that survives more than a new one would. Other files
+    /// may have the same block, and a layer lists only one copy.
+    ///
+    /// - Parameter source: From `heldReader`.
+    package func append(_ cid: CID, _ bytes: [UInt8], unlessStrongerIn source: DatasetReader)
+        async throws
+    {
+        guard let stored = try await strongerCopy(of: cid, in: source) else {
+            return try await append(cid, bytes)
+        }
+        guard try isNew(cid) else { return }
+        bytes.withUnsafeBytes { borrow(cid, at: stored, bytes: $0) }
     }
 
     /// Reads a DAG that the upload does not hold, and appends its blocks.
@@ -102,7 +120,7 @@ extension LayerBuilder {
         async throws
     {
         let location = block.location
-        if limit > 0, try await byteCount(ofShard: location.shard) <= limit {
+        if limit > 0, try await copyableByteCount(ofShard: location.shard) <= limit {
             borrowing.copies.append(location)
             borrowing.copyByteCount += location.byteCount
             guard
@@ -125,12 +143,34 @@ extension LayerBuilder {
         list(cid, at: block, bytes: bytes)
     }
 
-    private func byteCount(ofShard shard: CID) async throws -> Int {
-        if let known = borrowing.shardByteCounts[shard] { return known }
+    private func copyableByteCount(ofShard shard: CID) async throws -> Int {
+        if let known = borrowing.copyableByteCounts[shard] { return known }
         let byteCount = try await peer.driver.read(.applied) {
-            $0.shard(shard)?.description.payloadByteCount ?? .max
+            [options = writer.plan.options] state -> Int in
+            guard !state.weakensCopy(from: shard, writtenWith: options) else { return .max }
+            return state.shard(shard)?.description.payloadByteCount ?? .max
         }
-        borrowing.shardByteCounts[shard] = byteCount
+        borrowing.copyableByteCounts[shard] = byteCount
         return byteCount
+    }
+
+    private func strongerCopy(of cid: CID, in source: DatasetReader) async throws -> IndexedBlock? {
+        let options = writer.plan.options
+        if borrowing.mayWeakenCopies == nil {
+            borrowing.mayWeakenCopies = try await peer.driver.read(.applied) {
+                $0.mayWeakenCopies(writtenWith: options)
+            }
+        }
+        guard borrowing.mayWeakenCopies == true else { return nil }
+        do {
+            guard let stored = try await source.locate([cid])[0] else { return nil }
+            let isStronger = try await peer.driver.read(.applied) {
+                $0.weakensCopy(from: stored.location.shard, writtenWith: options)
+            }
+            return isStronger ? stored : nil
+        } catch  where error.isDamage {
+            // A copy that no index finds protects nothing.
+            return nil
+        }
     }
 }

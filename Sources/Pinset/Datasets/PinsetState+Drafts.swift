@@ -116,6 +116,9 @@ extension PinsetState {
             Set(committing.flatMap(\.options.sources)).isDisjoint(with: sources)
         else { throw .catalog(.draftChanged) }
         let replaced = draft.writes[start..<start + sources.count]
+        guard passGuard(merging: Array(replaced), into: upload.id) else { throw .weakerPlacement }
+        // The limit of the merge's own shards may have been lowered to keep them replicated.
+        if guardsFiles { write.shardLimitByteCount = replaced.last?.shardLimitByteCount }
         write.firstSequence = replaced.first?.firstSequence ?? write.sequence
         write.sequence = replaced.last?.sequence ?? write.sequence
         write.policy = .combining(replaced.map(\.policy))
@@ -153,6 +156,12 @@ extension PinsetState {
         let sources = Set(upload.options.sources).subtracting(absorbed.map(\.upload))
         let writes = draft(writtenWith: upload.options)?.writes.prefix(sources.count) ?? []
         guard !writes.isEmpty, Set(writes.map(\.id)) == sources else {
+            throw .catalog(.draftChanged)
+        }
+        // A write that stayed behind in a temporary draft would expire, although it has succeeded.
+        if clusterVersion >= 10, let draft = draft(writtenWith: upload.options), draft.isTemporary,
+            writes.count < draft.writes.count
+        {
             throw .catalog(.draftChanged)
         }
         if let id = draft(writtenWith: upload.options)?.id {

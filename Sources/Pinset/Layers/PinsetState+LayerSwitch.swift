@@ -26,6 +26,8 @@ struct Relayering {
     fileprivate var stacks: [UploadID: (id: UploadID, layers: [UploadID])] = [:]
     fileprivate var layouts: [UploadID: ShardLayout] = [:]
 
+    var changedStacks: [UploadID] { Array(stacks.keys) }
+
     /// The layers of a stack after the switch; `nil` if they do not change.
     func layers(of stack: UploadID) -> [UploadID]? { stacks[stack]?.layers }
 }

@@ -29,6 +29,7 @@ extension PinsetState {
         let (listed, dropped) = (
             new?.layers ?? [], Set(old?.layers ?? []).subtracting(new?.layers ?? [])
         )
+        if let old, !dropped.isEmpty { noteRelease(byStack: id, old) }
         let affected = listed + dropped.sorted()
         let before = affected.map(layerState)
         link(new, as: id)

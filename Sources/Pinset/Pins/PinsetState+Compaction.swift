@@ -43,11 +43,16 @@ extension PinsetState {
         for user in Set(retiring.flatMap { uses(of: $0).map(\.upload) }).subtracting(replaced) {
             guard isUnused(user, after: plan) else { throw .compactionOutdated }
         }
-        if enforcesGuard, !retiring.isEmpty {
+        if enforcesGuard {
             let old = replaced.union(layers.flatMap { uploads[$0.upload]?.options.sources ?? [] })
-            let written = Set(ended.flatMap { shardCIDs(ofUpload: $0.0) })
-                .subtracting(old.flatMap(shardCIDs(ofUpload:)))
-            guard keepsProtection(replacing: retiring, with: Array(written)) else {
+            // A switch that retires no shard has only chosen among copies, by their `CopyRank`.
+            let written =
+                retiring.isEmpty
+                ? []
+                : Set(ended.flatMap { shardCIDs(ofUpload: $0.0) })
+                    .subtracting(old.flatMap(shardCIDs(ofUpload:)))
+            let holders = plan.changedStacks + replaced
+            guard passGuard(switching: holders, from: retiring, to: Array(written)) else {
                 throw .compactionOutdated
             }
         }

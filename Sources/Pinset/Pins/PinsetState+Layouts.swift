@@ -32,6 +32,7 @@ extension PinsetState {
     /// - Parameter verified: A layout whose shards have just been read or written.
     mutating func store(_ record: RootRecord, verified: UploadID? = nil) {
         var pin = settled(record, verified: verified)
+        passGuard(releasing: record.layouts.filter { !pin.uploads.contains($0.upload) }, of: pin)
         // Charges depend on which layout is the current one.
         if hasClaims, pin.layouts != record.layouts { pin.summarize(claims(summarizing: pin)) }
         let previous = roots[pin.root]

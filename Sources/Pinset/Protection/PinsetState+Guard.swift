@@ -8,6 +8,9 @@ extension PinsetState {
     /// Whether commands are refused for the guard. Before that, only proposers consult it.
     var enforcesGuard: Bool { clusterVersion >= 9 }
 
+    /// Whether the guard also covers the merges of drafts, and each shard of a replaced layout.
+    var guardsFiles: Bool { clusterVersion >= 10 }
+
     /// The shard that a file is a replica or a fragment of.
     func shard(of file: ShardRecord) -> ShardRecord {
         file.fragmentOf.flatMap { shards[$0.shard] } ?? file
@@ -38,7 +41,7 @@ extension PinsetState {
     /// protection that the holders with free space can give, so that a full cluster can delete data.
     package func keepsProtection(replacing old: [CID], with new: [CID]) -> Bool {
         let (released, written) = (old.compactMap { shards[$0] }, new.compactMap { shards[$0] })
-        let before = tolerances(of: released, combinedBy: Tolerance.raised)
+        let before = strongestTolerances(of: released)
         func byteCount(_ shards: [ShardRecord]) -> Int128 {
             shards.reduce(0) { $0 + Int128($1.description.storedByteCount) }
         }
@@ -69,15 +72,65 @@ extension PinsetState {
         return Set(candidates.filter { groups.contains($0.group) }.map(\.description.cid))
     }
 
-    /// Whether a root's current layout may replace another. A layout is as weak as its weakest shard.
+    /// Whether a root's current layout may replace another.
+    ///
+    /// No shard may be weaker than the other's weakest. A file may also have moved from the strongest
+    /// shard that only the other layout has to any shard that only the current one has.
     func keepsProtection(of pin: RootRecord, without other: ShardLayout) -> Bool {
-        let released = samples(ofUpload: other.upload).map(\.shard)
-        let before = tolerances(of: released, combinedBy: Tolerance.limited)
         let policies = Set([pin.options.policy] + pin.claimPolicies)
-        return distinctPlacements(samples(ofUpload: pin.upload).map(\.shard)).allSatisfy { shard in
-            ReleaseGuard(for: shard, policies: policies, on: spread.topology)
+        func keep(_ before: [Tolerance], in kept: [ShardRecord]) -> Bool {
+            distinctPlacements(kept).allSatisfy { shard in
+                ReleaseGuard(for: shard, policies: policies, on: spread.topology)
+                    .allows(before, toBecome: ListedFiles(of: shard, in: self).tolerances)
+            }
+        }
+        let released = samples(ofUpload: other.upload).map(\.shard)
+        let weakest = tolerances(of: released, combinedBy: Tolerance.limited)
+        guard keep(weakest, in: samples(ofUpload: pin.upload).map(\.shard)) else { return false }
+        guard guardsFiles else { return true }
+        let old = Set(shardCIDs(ofUpload: other.upload))
+        let new = Set(shardCIDs(ofUpload: pin.upload))
+        let strongest = strongestTolerances(of: old.subtracting(new).compactMap { shards[$0] })
+        return keep(strongest, in: new.subtracting(old).compactMap { shards[$0] })
+    }
+
+    // MARK: - Merging writes
+
+    /// Whether the new shards of an upload may replace the writes of a draft.
+    ///
+    /// They need only the protection that holders with free space can give, because a draft must
+    /// accept removals on a full cluster, and only a merge frees their space.
+    func keepsProtection(merging writes: [DraftWrite], into upload: UploadID) -> Bool {
+        let before = strongestTolerances(of: writes.flatMap(shardsAtStake))
+        let borrowed = Set(writes.flatMap(\.layers).flatMap(shardCIDs(ofUpload:)))
+        let written = shards(ofUpload: upload).filter { !borrowed.contains($0.description.cid) }
+        let policy = AllocationPolicy.combining(writes.map(\.policy))
+        return distinctPlacements(written).allSatisfy { shard in
+            ReleaseGuard(for: shard, policies: [policy], on: members(withSpaceFor: shard))
                 .allows(before, toBecome: ListedFiles(of: shard, in: self).tolerances)
         }
+    }
+
+    /// The shards that a merge can take from a write: those that nothing else keeps, and the first
+    /// of its own layer. That one was placed with the list of changes, which every merge rewrites.
+    func shardsAtStake(inMergeOf write: DraftWrite) -> [ShardRecord] {
+        let layers = Set(write.layers)
+        let exclusive = write.layers.flatMap { shards(ofUpload: $0) }.filter { shard in
+            shard.uses.allSatisfy { layers.contains($0.upload) || !isAcknowledged($0.upload) }
+        }
+        return exclusive + write.layers.suffix(1).compactMap { shard(ofUpload: $0, number: 0) }
+    }
+
+    /// Whether a root, a draft or a version's attributes have this layer.
+    func isAcknowledged(_ layer: UploadID) -> Bool {
+        manifests[layer]?.root != nil || isInStack(layer)
+    }
+
+    // MARK: - Tolerances
+
+    /// By `ListedFiles.View`; empty if there is no shard.
+    func strongestTolerances(of shards: [ShardRecord]) -> [Tolerance] {
+        tolerances(of: shards, combinedBy: Tolerance.raised)
     }
 
     /// By `ListedFiles.View`; empty if there is no shard.

@@ -15,8 +15,12 @@ struct ReleaseGuard {
 
     /// For the users that a new shard is about to get.
     init(for shard: ShardRecord, policies: Set<AllocationPolicy>, on members: Topology) {
+        self.init(fileByteCount: shard.description.fileByteCount, policies: policies, on: members)
+    }
+
+    init(fileByteCount: Int, policies: Set<AllocationPolicy>, on members: Topology) {
         placements = policies.map { policy in
-            let form = policy.redundancy.forShard(fileByteCount: shard.description.fileByteCount)
+            let form = policy.redundancy.forShard(fileByteCount: fileByteCount)
             return members.placements(of: form.scheme, for: PlacementDemand(policy))
         }
     }

@@ -79,7 +79,9 @@ extension PinsetState {
     {
         guard let shard = shards[cid], shard.isConverting else { return .done }
         guard retirement(of: shard)?.step == .retire(keeping: scheme),
-            !(enforcesGuard ? awaitsSpread(shard) : awaitsSpreadInVersion4(shard))
+            enforcesGuard
+                ? passGuard(shard, without: { $0.scheme != shard.redundancy.scheme })
+                : !awaitsSpreadInVersion4(shard)
         else {
             throw .badArgument(
                 "shard \(cid) is not complete in its required form, or an upload is using it")

@@ -86,7 +86,9 @@ extension PinsetState {
 
     /// A new fragment displaces the stored one in its failure domain. If the guard refuses that, only
     /// the new fragments that displace none are kept.
-    private func receiptsToAccept(of coded: CodedShard, as reservation: Reservation) -> [Receipt] {
+    private mutating func receiptsToAccept(of coded: CodedShard, as reservation: Reservation)
+        -> [Receipt]
+    {
         guard enforcesGuard, let shard = shards[coded.shard.cid],
             let scheme = shards[coded.fragments[0].cid]?.fragmentOf?.scheme
         else { return coded.receipts }
@@ -103,7 +105,7 @@ extension PinsetState {
             else { continue }
             after.add(fragment, on: holder)
         }
-        if releaseGuard(for: shard).allows(before, toBecome: after) { return coded.receipts }
+        if passGuard(shard, becoming: after) { return coded.receipts }
         return coded.receipts.filter { !taken.contains(domain(of: $0.peer)) }
     }
 

@@ -108,6 +108,7 @@ extension PinsetState {
     /// - Returns: The shards that were deleted, and the size of their files.
     mutating func releaseManifest(_ id: UploadID) -> (shardCount: Int, byteCount: Int) {
         guard let count = manifests[id]?.entries.count else { return setStack(nil, for: id) }
+        noteRelease(ofManifest: id)
         effects.changes.layouts.insert(id)
         for number in manifests[id]?.reservedNumbers.sorted() ?? [] {
             cancelReservation(id, number)
@@ -157,6 +158,7 @@ extension PinsetState {
     mutating func vacate(_ cids: Set<CID>, in id: UploadID) {
         for (number, entry) in (manifests[id]?.entries ?? []).enumerated()
         where entry.shard.map(cids.contains) == true {
+            noteRelease(fromLayer: id)
             _ = removeUse(ShardUse(upload: id, number: number))
             cancelReservation(id, number)
         }

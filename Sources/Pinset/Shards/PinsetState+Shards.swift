@@ -151,7 +151,10 @@ extension PinsetState {
         guard let index = try copyIndex(peer, cid, generation, isGood: true),
             let shard = shards[cid]
         else { return .done }
-        guard acceptsDrop(of: shard, on: peer) else {
+        guard acceptsDrop(of: shard, on: peer),
+            !enforcesGuard
+                || passGuard(self.shard(of: shard), without: { $0.isCopy(of: shard, on: peer) })
+        else {
             throw .badArgument("shard \(cid) needs all the copies that it has")
         }
         removeCopy(shard.copies[index], of: cid)
@@ -161,6 +164,7 @@ extension PinsetState {
     // MARK: - Copies
 
     mutating func removeCopy(_ copy: ShardCopy, of cid: CID) {
+        if copy.isGood, let file = shards[cid] { noteRelease(ofFile: file) }
         updateShard(cid) { $0.copies.removeAll { $0.peer == copy.peer } }
         updatePeer(copy.peer) {
             $0.copiesByteCount -= copy.fileByteCount
@@ -174,8 +178,12 @@ extension PinsetState {
     /// - Returns: The size of the files.
     @discardableResult
     mutating func deleteShard(_ shard: ShardRecord) -> Int {
+        let files = files(of: shard)
+        if files.contains(where: { $0.copies.contains(where: \.isGood) }) {
+            noteRelease(ofFile: shard)
+        }
         var byteCount = 0
-        for file in files(of: shard) {
+        for file in files {
             let cid = file.description.cid
             noteChange(of: cid)
             shards[cid] = nil

@@ -81,10 +81,15 @@ package final class IndexCatalog: Sendable {
     }
 
     /// Lookups in an index that the caller has built.
-    package func open(_ index: IndexReader, of layer: IndexedLayer) -> IndexHandle {
+    ///
+    /// - Parameter listsCopies: It comes from a scan, and may have several entries for a block.
+    package func open(_ index: IndexReader, of layer: IndexedLayer, listsCopies: Bool = false)
+        -> IndexHandle
+    {
         IndexHandle(
             root: layer.root,
-            layers: [LayerIndex(layer, DerivedIndex(reader: index), catalog: self)])
+            layers: [LayerIndex(layer, DerivedIndex(reader: index), catalog: self)],
+            listsCopies: listsCopies)
     }
 
     func open(_ root: CID, layers: [IndexedLayer], for use: IndexUse, in state: PinsetState)
@@ -111,7 +116,8 @@ package final class IndexCatalog: Sendable {
     {
         let layers = Self.layers(of: root, layout, in: state)
         let use = IndexUse(
-            derivation: layers.first?.id == layout ? .never : .smallLayers, isExact: isExact)
+            derivation: layers.first?.id == layout ? .never : .smallLayers, isExact: isExact,
+            acceptsAnyCopy: true)
         let index = open(root, layers: layers, for: use, in: state)
         return index.layers.isEmpty ? nil : index
     }

@@ -51,7 +51,7 @@ struct IndexDerivation: Sendable {
         let flat = pin?.layouts.first { $0.upload == layout }
         // Retained CAR blocks cannot be told from dead ones, so a layout that has any keeps both.
         if let flat, flat.liveByteCount == nil || !flat.hasOnlyReachableBlocks { return all }
-        let index = catalog.open(all, of: IndexedLayer(id: layout, root: root))
+        let index = catalog.open(all, of: IndexedLayer(id: layout, root: root), listsCopies: true)
         let selection = BlockSelection(scratch: scratch)
         try await index.walk(root, shards: shards, skipsUnlisted: flat == nil) {
             try selection.add($0, bytes: $1)

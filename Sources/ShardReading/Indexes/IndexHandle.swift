@@ -2,6 +2,7 @@ import DatasetIndex
 import Importer
 import Multiformats
 import NIOCore
+import Pinset
 import ShardPlanner
 import Synchronization
 
@@ -31,10 +32,17 @@ package final class IndexHandle: Sendable {
     let layers: [LayerIndex]
     /// Updated by concurrent read-ahead.
     private let avoided = Mutex<Set<CID>>([])
+    private let ranksCopies: Bool
+    /// Those of the shards that lookups have found. Updated by concurrent read-ahead.
+    let knownRanks = Mutex<[CID: CopyRank]>([:])
 
-    /// - Parameter layers: Oldest first.
-    init(root: CID, layers: [LayerIndex]) {
+    /// - Parameters:
+    ///   - layers: Oldest first.
+    ///   - listsCopies: Even a single layer may have several entries for a block.
+    init(root: CID, layers: [LayerIndex], listsCopies: Bool = false) {
         self.root = root
+        ranksCopies =
+            (listsCopies || layers.count > 1) && !layers.contains(where: \.use.acceptsAnyCopy)
         layerIDs = layers.map(\.layer.id)
         let newestFirst = layers.reversed().filter(\.isSearchable)
         self.layers =
@@ -62,6 +70,12 @@ package final class IndexHandle: Sendable {
     package func locate(_ cids: [CID], excluding excluded: Set<CID> = []) async throws
         -> [IndexedBlock?]
     {
+        guard ranksCopies else { return try await search(cids, excluding: excluded) }
+        return try await strongestCopies(of: cids, excluding: excluded)
+    }
+
+    /// The first copy of each block that is not avoided, in the order of `layers`.
+    func search(_ cids: [CID], excluding excluded: Set<CID>) async throws -> [IndexedBlock?] {
         let avoided = avoided.withLock { $0 }
         let keys = layers.count > 1 ? cids.map(\.multihashKey32.word0) : []
         var found = [IndexedBlock?](repeating: nil, count: cids.count)

@@ -25,12 +25,15 @@ struct IndexUse: Sendable {
     var provesPages = false
     /// Whether an unchecked stored index counts as missing, because a wrong entry would lose data.
     var needsCheckedIndex = false
-    /// Whether a lookup returns the newest copy of a block. A caller that keeps only one copy needs
-    /// that, because a client may have sent the block again to replace a corrupt one.
+    /// Whether a lookup returns the newest of equally protected copies of a block. A caller that
+    /// keeps only one needs that, because a client may have sent it again to replace a corrupt one.
     var prefersNewest = false
+    /// Whether a lookup may return any copy, however weak. Only a caller that stores no location can
+    /// allow that.
+    var acceptsAnyCopy = false
 
-    static let read = IndexUse(derivation: .allLayers)
-    static let walk = IndexUse(derivation: .allLayers, downloads: true)
+    static let read = IndexUse(derivation: .allLayers, acceptsAnyCopy: true)
+    static let walk = IndexUse(derivation: .allLayers, downloads: true, acceptsAnyCopy: true)
     static let checkedWalk = IndexUse(
         derivation: .allLayers, downloads: true, needsCheckedIndex: true, prefersNewest: true)
     /// A block counts only if the layer's stored index lists it or will list it, because compaction
@@ -38,7 +41,7 @@ struct IndexUse: Sendable {
     /// derived one need not be exact, which would walk versions that may be damaged.
     static let completeness = IndexUse(
         derivation: .unindexedLayers, downloads: true, provesPages: true,
-        needsCheckedIndex: true)
+        needsCheckedIndex: true, acceptsAnyCopy: true)
     /// An upload does not store the blocks that it finds, so a wrong entry would lose data.
     static let reuse = IndexUse(
         derivation: .allLayers, isExact: true, downloads: true, provesPages: true,

@@ -102,7 +102,8 @@ final class SimulatedLayers: Adapter {
         for layer in rewrite.replaced.dropLast(world.mistake == .mergeOmitsIndex ? 1 : 0) {
             let index = try await daemon.reader.loadIndex(ofLayer: layer)
             union.merge(index.filter { rewrite.shards.contains($0.value) }) { old, new in
-                rewrite.unreadable.contains(old) ? new : old
+                rewrite.tiers.first { $0.contains(old) || $0.contains(new) }?.contains(new) == true
+                    ? new : old
             }
         }
         for command in rewrite.listing(in: writer.upload) { try await daemon.perform(command) }
