@@ -10,7 +10,7 @@ info:
     password. An operation requires any one of its listed scopes; `admin` grants access to every operation.
     A token that is restricted to datasets sees only those, and gets 403 from operations on the whole cluster.
     The parameter `path` of /add/{name}, /ipfs/{cid} and /entries/{cid} can also follow in the URL, as in
-    /add/NAME/PATH. An upload honours each condition, checksum and range that it declares, or is refused.
+    /add/NAME/PATH. A write honours each condition, checksum and range that it declares, or is refused.
 security: []
 tags:
   - {name: add, description: Single-request uploads}
@@ -46,7 +46,8 @@ paths:
         - &ifAbsent {name: if-absent, in: query, description: 'With a target and no draft: fail with 412 if the upload would replace a file with other content', schema: {type: boolean, default: false}}
         - &replace {name: replace, in: query, description: 'Permits what otherwise fails with would-replace: a single file in place of a directory, or content replaced by a source without files or by an empty file without a declared length', schema: {type: boolean, default: false}}
         - &draft {name: draft, in: query, description: 'Write to this draft instead of creating a version. An upload also needs a target', schema: {type: string, maxLength: 64}}
-        - &temporary {name: temporary, in: query, description: 'If this write creates the draft, the ingest scope can discard it, and it expires after api.upload-lease without a write. Requires cluster version 9', schema: {type: boolean, default: false}}
+        - &temporary {name: temporary, in: query, description: 'If this write creates the draft, the ingest scope can discard it, it expires after api.upload-lease without a write, and its commit fails if its data cannot be read. Requires cluster version 9', schema: {type: boolean, default: false}}
+        - &draftID {name: draft-id, in: query, description: 'The draft_id of an earlier write. Fail with draft-not-found if that draft has been committed or discarded, or has expired', schema: {type: integer, minimum: 1}}
         - &message {name: message, in: query, description: 'Describes the version, in at most 4096 bytes. Requires a name', schema: {type: string}}
         - &ifVersion {name: if-version, in: query, description: 'Fail with version-conflict unless this version is the newest; 0 requires that there is none', schema: {type: integer, minimum: 0}}
         - &batch {name: batch, in: query, description: Versions with the same value count as one for retention, schema: {type: string, maxLength: 64}}
@@ -121,6 +122,7 @@ paths:
         - &noBase {name: no-base, in: query, description: 'Store all blocks, even those that the newest version has', schema: {type: boolean, default: false}}
         - *draft
         - *temporary
+        - *draftID
         - *message
         - *ifVersion
         - *ifAbsent
@@ -176,6 +178,8 @@ paths:
         - *pathFormat
         - *noBase
         - *draft
+        - *temporary
+        - *draftID
         - *message
         - *ifVersion
         - *ifAbsent
@@ -1004,6 +1008,7 @@ paths:
       security: [{token: [manage]}]
       parameters:
         - *keepFor
+        - *ifVersion
         - {name: If-Match, in: header, description: 'dataset/CREATED/LAST_VERSION in quotes, with those fields of the dataset. If one of them differs, the response is 409 version-conflict', schema: {type: string}}
       responses:
         "200": &catalogVersions
@@ -1131,6 +1136,7 @@ paths:
       security: [{token: [manage]}]
       parameters:
         - *keepFor
+        - *ifVersion
       responses: {"200": *catalogVersion, 4XX: *failure, 5XX: *unable}
   /catalog/{name}/versions/{version}/restore:
     parameters: *datasetVersion
@@ -1241,8 +1247,10 @@ paths:
       security: [{token: [ingest]}]
       parameters:
         - {name: path, in: query, required: true, schema: {type: array, items: {type: string}}}
+        - &seenEntry {name: If-Match, in: header, description: 'CIDs in quotes. Fail with 412 unless each removed or moved entry has one of them', schema: {type: string}}
         - *draft
         - *temporary
+        - *draftID
       responses: &edited
         "200":
           description: The result. No version is created if nothing changed.
@@ -1259,8 +1267,11 @@ paths:
       parameters:
         - {name: from, in: query, required: true, schema: {type: string}}
         - &destination {name: to, in: query, required: true, description: 'Below a path that ends in a slash, the entry keeps its name. A file replaces a file, and directories merge', schema: {type: string}}
+        - *seenEntry
+        - &absentDestination {name: If-None-Match, in: header, description: 'With *, fail with 412 if the destination exists', schema: {type: string}}
         - *draft
         - *temporary
+        - *draftID
       responses: *edited
   /edits/copy:
     parameters: *edit
@@ -1274,8 +1285,10 @@ paths:
         - {name: from, in: query, required: true, description: 'CID, NAME, NAME@7 or NAME@TAG, with an optional /path', schema: {type: string}}
         - {name: from-owner, in: query, description: Owner of the name in from, schema: {type: string}}
         - *destination
+        - *absentDestination
         - *draft
         - *temporary
+        - *draftID
       responses: *edited
   /drafts:
     get:
@@ -1302,7 +1315,8 @@ paths:
         - *editedName
         - *owner
         - &selectedDraft {name: draft, in: query, description: 'Default: for a commit or a discard the setting api.default-draft, which is s3; otherwise the only draft that is not temporary', schema: {type: string}}
-        - &seenDraft {name: If-Match, in: header, description: 'The id of the draft, in quotes. Another draft of that name gives 404 draft-not-found', schema: {type: string}}
+        - &seenDraft {name: If-Match, in: header, description: 'The etag of the draft, after which a write gives 412, or its id in quotes. Another draft of that name gives 404 draft-not-found', schema: {type: string}}
+        - *draftID
       responses:
         "200":
           description: The discarded draft.
@@ -1409,6 +1423,7 @@ paths:
       parameters:
         - *selectedDraft
         - *seenDraft
+        - *draftID
         - {name: new-version, in: query, description: 'Make a version even if only S3 attributes have changed, also by an earlier commit. Requires cluster version 6', schema: {type: boolean, default: false}}
         - {name: skip-lost, in: query, description: 'Leave out the writes whose list of changes is lost', schema: {type: boolean, default: false}}
       responses: *edited
@@ -2468,6 +2483,7 @@ components:
       properties:
         dataset: {type: string}
         draft: {type: string, description: The draft that was written or committed.}
+        draft_id: {type: integer, description: For draft-id. Present for a write to a draft that has not ended since.}
         version: {type: integer, description: The newest version. Absent for a write to a draft and for a dry run that would create one.}
         root: {type: string, description: Absent for a write to a draft.}
         entry: {type: string, description: The CID of what an upload sent.}
@@ -2511,7 +2527,8 @@ components:
         changes: {type: integer, description: 'Like bytes, counts a path more than once until its writes are merged.'}
         bytes: {type: integer}
         health: {enum: [healthy, degraded, unavailable]}
-        id: {type: integer, description: For If-Match. It changes when the draft is committed or discarded.}
+        id: {type: integer, description: For draft-id. It changes when the draft is committed or discarded.}
+        etag: {type: string, description: For If-Match. It changes with each write.}
         temporary: {type: boolean}
         default: {type: boolean, description: In a listing. Whether a commit or a discard that names no draft takes this one.}
     DraftChanges:
@@ -2538,6 +2555,7 @@ components:
       properties:
         dataset: {type: string}
         draft: {type: string}
+        draft_id: {type: integer, description: For draft-id. Present for a write to a draft that has not ended since.}
         version: {type: integer, description: Absent for a write to a draft.}
         root: {type: string, description: The CID of that version.}
         url: {type: string, description: 'Reads the file or lists the directory. It is a path below the address of the API.'}
