@@ -8,6 +8,7 @@ info:
     Lists are newline-delimited JSON with the content type application/json, as in ipfs-cluster.
     If authentication is enabled, send a token as `Authorization: Bearer TOKEN` or as the Basic authentication
     password. An operation requires any one of its listed scopes; `admin` grants access to every operation.
+    Without tokens, an operation that lists scopes admits only root, the daemon's user and its group.
     A token that is restricted to datasets sees only those, and gets 403 from operations on the whole cluster.
     The parameter `path` of /add/{name}, /ipfs/{cid} and /entries/{cid} can also follow in the URL, as in
     /add/NAME/PATH. A write honours each condition, checksum and range that it declares, or is refused.
@@ -1848,7 +1849,6 @@ paths:
                   label: {type: string}
                   datasets: {type: array, items: {type: string}, description: Omitted for an unrestricted token}
                   read_datasets: {type: array, items: {type: string}, description: Omitted if there are none}
-                  lifted_quota_bytes: {type: integer, description: "The owner's previous quota, if this token removes it"}
         4XX: *failure
         5XX: *unable
   /tokens/{id}:
