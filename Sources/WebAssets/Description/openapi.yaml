@@ -1829,7 +1829,7 @@ paths:
         - {name: label, in: query, description: Who or what uses the token. The audit trail shows it, schema: {type: string, maxLength: 255}}
         - {name: expire-at, in: query, schema: {type: string}}
         - {name: expire-in, in: query, schema: {type: string, example: 720h}}
-        - {name: quota, in: query, description: 'Storage limit of the owner, in bytes or with a unit, e.g. 500GiB', schema: {type: [integer, string], minimum: 0}}
+        - {name: quota, in: query, description: 'Storage limit of the owner, in bytes or with a unit, e.g. 500GiB. The value none removes it, and needs cluster version 10. If omitted, the owner keeps its quota', schema: {type: [integer, string], minimum: 0}}
         - {name: dataset, in: query, description: 'Restricts the token to datasets whose names match a pattern, with * and ? as wildcards. Repeatable', schema: {type: string}}
         - {name: read-dataset, in: query, description: 'Like dataset, but the token can only read these. Needs the read scope and cluster version 9. Repeatable', schema: {type: string}}
         - {name: source, in: query, description: 'A URL prefix that a token with the import scope may import from. Repeatable', schema: {type: string}}
