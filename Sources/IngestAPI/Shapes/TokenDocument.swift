@@ -12,9 +12,6 @@ package struct TokenDocument: Equatable, Sendable, Codable {
     package var quotaBytes: UInt64?
     /// What counts against that quota; nil without one.
     package var quotaUsedBytes: UInt64?
-    /// Only in the response of `POST /tokens`: the owner's previous quota, if the new token has
-    /// lifted it.
-    package var liftedQuotaBytes: UInt64?
     /// See `UsageDocument`. Releases up to 0.4.0 omit both.
     package var usedBytes: UInt64?
     package var removedBytes: UInt64?
@@ -36,7 +33,6 @@ package struct TokenDocument: Equatable, Sendable, Codable {
         case expireAt = "expire_at"
         case quotaBytes = "quota_bytes"
         case quotaUsedBytes = "quota_used_bytes"
-        case liftedQuotaBytes = "lifted_quota_bytes"
         case usedBytes = "used_bytes"
         case removedBytes = "removed_bytes"
     }

@@ -154,16 +154,20 @@ struct RemovalTests {
         }
     }
 
-    @Test func aReplacementTokenKeepsTheQuotaOrSaysThatItIsLifted() async throws {
-        try await InProcessAPI.run { api in
+    @Test(arguments: [9, 10]) func aReplacementTokenKeepsTheQuota(version: Int) async throws {
+        try await InProcessAPI.run(settings: "cluster:\n  max-version: \(version)\n") { api in
             func add(_ query: String = "") async throws -> TokenDocument {
                 try await api.send(.post, "/tokens?scopes=ingest&name=lab" + query)
                     .json(TokenDocument.self)
             }
             let (first, second) = (try await add("&quota=9000000"), try await add())
-            #expect(second.quotaBytes == 9_000_000 && second.liftedQuotaBytes == nil)
+            #expect(second.quotaBytes == 9_000_000)
             for token in [first, second] { _ = try await api.send(.delete, "/tokens/\(token.id)") }
-            #expect(try await add().liftedQuotaBytes == 9_000_000)
+            #expect(try await add().quotaBytes == 9_000_000)
+
+            let removal = try await api.send(.post, "/tokens?scopes=read&name=lab&quota=none")
+            #expect(removal.text.contains("cluster version 10") == (version == 9))
+            #expect(try await add().quotaBytes == (version == 9 ? 9_000_000 : nil))
         }
     }
 }
