@@ -14,6 +14,8 @@ DIRECT, REFUSED = 'direct', 'refused'
 # A proxied row expects its Proxy-Authorization.
 PROXIED, AS_USER = '', 'Basic ' + base64.b64encode(b'a@b:c:d').decode()
 PROXY = {'HTTPS_PROXY': 'http://{proxy}'}
+# It is no loopback address, but Linux connects it to this machine.
+BEYOND_LOOPBACK = {'INGEST_API': 'http://0.0.0.0:{plain_port}'}
 
 # The variables that differ from the working ones, and the outcome. A tuple is the text and encoding of a file.
 TABLE = [
@@ -41,6 +43,16 @@ TABLE = [
     ({'INGEST_API': 'https://localhost:{port}/ui/#dataset=sales'}, REFUSED),
     ({'INGEST_API': 'https://localhost:{port}?a=b'}, REFUSED),
     ({'INGEST_API': 'https://localhost:99999'}, REFUSED),
+    ({'INGEST_API': 'http://127.0.0.1:{plain_port}'}, DIRECT),
+    ({'INGEST_API': 'HTTP://LOCALHOST:{plain_port}'}, DIRECT),
+    ({'INGEST_API': 'https://localhost:{port},http://0.0.0.0:{plain_port}'}, REFUSED),
+    (BEYOND_LOOPBACK, REFUSED),
+    (BEYOND_LOOPBACK | {'INGEST_INSECURE_HTTP': ''}, REFUSED),
+    (BEYOND_LOOPBACK | {'INGEST_INSECURE_HTTP': '0'}, REFUSED),
+    (BEYOND_LOOPBACK | {'INGEST_INSECURE_HTTP': 'False'}, REFUSED),
+    (BEYOND_LOOPBACK | {'INGEST_INSECURE_HTTP': '1'}, DIRECT),
+    (BEYOND_LOOPBACK | {'INGEST_INSECURE_HTTP': 'TRUE'}, DIRECT),
+    ({'INGEST_INSECURE_HTTP': 'maybe'}, REFUSED),
     (PROXY, PROXIED),
     ({'HTTPS_PROXY': '{proxy}/'}, PROXIED),
     ({'HTTPS_PROXY': 'http://a%40b:c:d@{proxy}'}, AS_USER),
@@ -99,15 +111,17 @@ def run_package():
 
 @pytest.mark.parametrize('client', [run_cli, run_package])
 @pytest.mark.parametrize('variables, outcome', TABLE, ids=ascii)
-def test_both_clients_agree(client, variables, outcome, values, tunnel, tmp_path, monkeypatch):
+def test_both_clients_agree(client, variables, outcome, values, proxy, tunnel, tmp_path, monkeypatch):
+    plain_port = proxy.url.rpartition(':')[2]
     for name, value in variables.items():
         if isinstance(value, tuple):
             (tmp_path / name).write_bytes(value[0].format(**values).encode(value[1]))
             value = str(tmp_path / name)
-        monkeypatch.setenv(name, value.format(proxy=tunnel.address, **values))
+        monkeypatch.setenv(name, value.format(proxy=tunnel.address, plain_port=plain_port, **values))
     error = client()
     assert (REFUSED if error else tunnel.authorizations[0] if tunnel.authorizations else DIRECT) == outcome, error
     assert values['token'] not in (error or '') or client is run_cli
+    assert not (error and proxy.sent_bytes), 'a refused client has sent a request without TLS'
 
 
 @pytest.mark.parametrize('client', [run_cli, run_package])
@@ -133,6 +147,18 @@ def test_copies_of_an_instance_keep_its_service(fs, proxy, monkeypatch):
     for copy in pickle.loads(pickle.dumps(fs)), fsspec.AbstractFileSystem.from_json(fs.to_json()):
         assert not copy.exists('lab-any') and not proxy.sent_bytes
     assert not fsspec.filesystem('ingestd').exists('lab-any') and proxy.sent_bytes
+
+
+def test_copies_of_an_instance_keep_its_permission_for_http(proxy, monkeypatch):
+    address = proxy.url.replace('127.0.0.1', '0.0.0.0')
+    with pytest.raises(ValueError, match='insecure_http=True'):
+        fsspec.filesystem('ingestd', api=address)
+    assert not fsspec.filesystem('ingestd', api=address, insecure_http=True).exists('lab-any')
+    monkeypatch.setenv('INGEST_INSECURE_HTTP', 'true')
+    fs = fsspec.filesystem('ingestd', api=address)
+    monkeypatch.delenv('INGEST_INSECURE_HTTP')
+    for copy in pickle.loads(pickle.dumps(fs)), fsspec.AbstractFileSystem.from_json(fs.to_json()):
+        assert not copy.exists('lab-any')
 
 
 def test_options_can_be_text(values):

@@ -49,6 +49,7 @@ class IngestdFileSystem(EditingFileSystem):
         token_file: A file with the token. Default: `INGEST_TOKEN_FILE`.
         token: The token itself. It then becomes part of a pickled instance.
         ca_file: A PEM file with the certificates to trust. Default: `INGEST_CA_FILE`, or the system's.
+        insecure_http: Sends the token over `http://` beyond loopback. Default: `INGEST_INSECURE_HTTP`.
         owner: Selects among datasets of several owners that have the same name.
         retry_for: The seconds for which a request is retried without progress.
         timeout: The seconds for which a server may be silent during a request.
@@ -67,6 +68,7 @@ class IngestdFileSystem(EditingFileSystem):
         token_file: str | None = None,
         token: str | None = None,
         ca_file: str | None = None,
+        insecure_http: bool | None = None,
         owner: str | None = None,
         retry_for: float = 600,
         timeout: float = 3600,
@@ -86,6 +88,7 @@ class IngestdFileSystem(EditingFileSystem):
         batch_size = None if batch_size is None else int(settings.number('batch_size', batch_size))
         super().__init__(asynchronous=settings.flag('asynchronous', asynchronous), loop=loop, batch_size=batch_size)
         account = settings.account_from(api, token, token_file, ca_file, owner)
+        settings.check_protects_token(account, insecure_http)
         self.connection = Connection(account, timeout, retry_for)
         self.transaction_key = transactions.key_of(account, session)
         self._joined = transactions.joined_draft(self.connection, ticket) if ticket else None

@@ -29,11 +29,17 @@ def proxy_for(address: str) -> Proxy | None:
         return None
     proxy = _parse(trimmed(text))
     # A proxy on another machine cannot reach this machine's loopback interface.
-    if _is_loopback(host) and not (proxy and _is_loopback(urlsplit(proxy.url).hostname or '')):
+    if is_loopback(host) and not (proxy and is_loopback(urlsplit(proxy.url).hostname or '')):
         return None
     if not proxy:
         raise ValueError('HTTPS_PROXY must have the format http://[USER:PASSWORD@]HOST:PORT')
     return proxy
+
+
+def is_loopback(host: str) -> bool:
+    """Whether a host name or address always means this machine."""
+    address = _ip_address(host)
+    return address.is_loopback if address else host == 'localhost'
 
 
 def _variable(name: str) -> str:
@@ -77,8 +83,3 @@ def _ip_address(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | No
     with contextlib.suppress(ValueError):
         return ipaddress.ip_address(host)
     return None
-
-
-def _is_loopback(host: str) -> bool:
-    address = _ip_address(host)
-    return address.is_loopback if address else host == 'localhost'

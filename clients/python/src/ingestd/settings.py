@@ -11,11 +11,13 @@ from typing import Any
 from yarl import URL
 
 from . import credentials
+from .proxies import is_loopback
 
 _VARIABLES = (
     'INGEST_API',
     'INGEST_TOKEN_FILE',
     'INGEST_CA_FILE',
+    'INGEST_INSECURE_HTTP',
     'https_proxy',
     'HTTPS_PROXY',
     'no_proxy',
@@ -60,6 +62,19 @@ def account_from(
     return Account(_addresses(api), token, _absolute(token_file), _absolute(ca_file), owner)
 
 
+def check_protects_token(account: Account, insecure_http: object) -> None:
+    """Refuses an address to which the token would go unencrypted, unless the option or its variable allows that."""
+    if insecure_http is None:
+        is_allowed = flag('INGEST_INSECURE_HTTP', os.environ.get('INGEST_INSECURE_HTTP'))
+    else:
+        is_allowed = flag('insecure_http', insecure_http)
+    if not is_allowed and (exposed := _insecure_addresses(account)):
+        raise ValueError(
+            f'the token would go unencrypted to {exposed[0]}; use https://, or on a network that you trust '
+            'allow this with insecure_http=True or INGEST_INSECURE_HTTP=true'
+        )
+
+
 def options_for(account: Account, args: Sequence[Any], options: Mapping[str, Any]) -> dict[str, Any]:
     """What a copy of an instance needs besides its arguments to get its account, since the environment may differ.
 
@@ -71,6 +86,8 @@ def options_for(account: Account, args: Sequence[Any], options: Mapping[str, Any
     for name in 'token_file', 'ca_file':
         if (path := getattr(account, name)) and path != getattr(copy, name) and os.path.exists(path):
             added[name] = path
+    if _insecure_addresses(account):
+        added['insecure_http'] = True
     return added
 
 
@@ -88,6 +105,12 @@ def flag(name: str, value: object) -> bool:
     if text not in ('true', '1', 'false', '0'):
         raise ValueError(f'{name} must be true or false, not {value!r}')
     return text in ('true', '1')
+
+
+def _insecure_addresses(account: Account) -> list[str]:
+    if not account.token and not account.token_file:
+        return []
+    return [str(url) for url in map(URL, account.addresses) if url.scheme == 'http' and not is_loopback(url.host or '')]
 
 
 def _addresses(api: str | list[str] | None) -> tuple[str, ...]:
