@@ -31,7 +31,7 @@ def rclone():
 class SecureService:
     """A daemon with TLS and tokens, and a shell with the credentials of a token that may read and write."""
 
-    def __init__(self, bench):
+    def __init__(self, bench, **settings):
         data, port = bench.directory / 'secure', free_port()
         done = subprocess.run(
             [bench.options.daemon, 'init', '--data', data, '--tls', f'localhost:{port}'], capture_output=True, text=True
@@ -41,7 +41,7 @@ class SecureService:
         admin = [('Authorization', 'Bearer ' + (data / 'admin.token').read_text().strip())]
         self.daemon = bench.make_daemon(
             directory=data,
-            environment={'INGESTD_S3_LISTEN': '127.0.0.1:0'},
+            environment={'INGESTD_S3_LISTEN': '127.0.0.1:0', **settings},
             headers=admin,
             tls=ssl.create_default_context(cafile=authority),
         ).start()

@@ -1,5 +1,6 @@
 """HTTP/1.1 as the checks need it: answers that come while the body is still being sent, trailers, interim
 answers and bodies that stop half-way. http.client gives none of these."""
+import collections
 import contextlib
 import dataclasses
 import json
@@ -11,6 +12,9 @@ import time
 import urllib.parse
 
 PIECE_BYTES = 1 << 18
+# The sockets of the latest exchanges that ended before any response.
+_ABANDONED = collections.deque()
+_ABANDONED_LIMIT = 16
 
 
 class WireError(Exception):
@@ -92,6 +96,7 @@ class Exchange:
         self.socket = api.connect()
         self._buffer = b''
         self._sender = None
+        self._is_awaiting_daemon = not api.tls
         self.send(api.head(method, path, headers, keeps_open))
 
     def __enter__(self):
@@ -106,7 +111,23 @@ class Exchange:
             with contextlib.suppress(OSError):
                 self.socket.shutdown(socket.SHUT_RDWR)
             self._sender.join(10)
+        if self._is_awaiting_daemon and self.socket.fileno() >= 0:
+            self._is_awaiting_daemon = False
+            self._abandon()
         self.socket.close()
+
+    def _abandon(self):
+        """Ends the connection, but keeps its socket: a daemon without tokens finds the user by it, and may not have
+        done so yet."""
+        poll = select.poll()
+        poll.register(self.socket, select.POLLIN)
+        if poll.poll(0):
+            return
+        _ABANDONED.append(self.socket.dup())
+        with contextlib.suppress(OSError):
+            self.socket.shutdown(socket.SHUT_RDWR)
+        if len(_ABANDONED) > _ABANDONED_LIMIT:
+            _ABANDONED.popleft().close()
 
     def send(self, data):
         try:
@@ -184,6 +205,7 @@ class Exchange:
             data = self.socket.recv(PIECE_BYTES)
         except OSError as error:
             raise WireError('receiving: %s' % error) from None
+        self._is_awaiting_daemon = False
         self._buffer += data
         return bool(data)
 

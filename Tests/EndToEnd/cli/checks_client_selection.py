@@ -53,13 +53,17 @@ def get_refuses_a_symlink_root_and_lists_what_it_cannot_create(bench):
 def an_unprivileged_user_resumes_into_a_read_only_copy(bench):
     tree = write_tree(bench.directory / 'tree', {'a': b'1', 'd/b': b'2', 'd/c': b'3'})
     # Root ignores permissions, and another user may not reach the build directory.
-    with bench.daemon() as daemon, tempfile.TemporaryDirectory() as shared:
+    (tokens := bench.directory / 'tokens').write_text(token := 'a-token-for-another-user')
+    with (bench.daemon('--token-file', str(tokens), headers=[('Authorization', 'Bearer ' + token)]) as daemon,
+          tempfile.TemporaryDirectory() as shared):
         client, copy = Client(bench, daemon.api), os.path.join(shared, 'copy')
         root = client.add('--mode', '0555', tree)
         os.chmod(shared, 0o777)
-        program = shutil.copy(client.program, shared)
+        program, readable = shutil.copy(client.program, shared), shutil.copy(tokens, shared)
+        os.chmod(readable, 0o644)
         for words in ['--exclude', 'c', '--exclude', 'a'], ['--resume'], ['--resume']:
-            done = subprocess.run([program, 'get', root, '-o', copy, *words], env=client.environment,
+            done = subprocess.run([program, 'get', root, '-o', copy, '--token-file', readable, *words],
+                                  env=client.environment,
                                   user=4321 if os.geteuid() == 0 else None, capture_output=True, text=True)
             expect(done.returncode == 0, '%s failed: %s', words, done.stderr)
             modes = {os.stat(path).st_mode & 0o777 for path in (copy, copy + '/d')}

@@ -13,7 +13,7 @@ SETTINGS = {'name': 'data', 'shard_size': 5 * KIB}
 
 def a_restricted_token_cannot_read_or_reuse_a_deleted_file(bench):
     tokens = bench.directory / 'tokens'
-    tokens.write_text(f'{ADMIN}\n{RESTRICTED} read,ingest,manage owner=lab dataset=data\n')
+    tokens.write_text(f'{ADMIN} admin\n{RESTRICTED} read,ingest,manage owner=lab dataset=data\n')
     old = first_version(count=70, size=4 * KIB)
     new = edited(old, 'second', [0])
     deleted, kept = (archives.text_of_cid(archives.block_of(archives.RAW, old[name])[0])

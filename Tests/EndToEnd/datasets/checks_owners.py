@@ -55,7 +55,7 @@ def an_upload_belongs_to_its_token_on_every_peer(bench):
 def a_restricted_token_uses_only_its_datasets_on_every_peer(bench):
     path, source = bench.directory / 'tokens', bench.directory / 'source'
     token = 'a-restricted-token-of-the-lab'
-    path.write_text(f'{ADMIN}\n{token} read,ingest,manage owner=lab dataset=own*\n')
+    path.write_text(f'{ADMIN} admin\n{token} read,ingest,manage owner=lab dataset=own*\n')
     (source / 'sub').mkdir(parents=True)
     with Cluster(bench, peers=0) as cluster:
         first, second = start_two_peers(cluster, path)
@@ -82,7 +82,7 @@ def a_restricted_token_uses_only_its_datasets_on_every_peer(bench):
         # An owner that cannot be registered can still read.
         cluster.etcd.kill()
         late = 'a-token-added-without-quorum'
-        path.write_text(f'{ADMIN}\n{late} read,ingest owner=late\n')
+        path.write_text(f'{ADMIN} admin\n{late} read,ingest owner=late\n')
         eventually(lambda: holder_of(late, first).get('/ipfs/' + secret).status == 200, 'the new token cannot read')
         response = holder_of(late, first).request('POST', '/uploads', LAST[2:], b'late')
         expect(response.status == 503 and 'owner' in response.json['message'], 'a write without quorum: %s', response)

@@ -51,7 +51,8 @@ def only_the_owner_or_an_admin_changes_a_pin(bench):
     tokens.write_text(f'{"r" * 32} admin\n{"a" * 32} ingest\n{"b" * 32} ingest\n')
     tokens.chmod(0o600)
     headers = {letter: [('Authorization', 'Bearer ' + letter * 32)] for letter in 'rab'}
-    with bench.daemon(environment={'INGESTD_API_TOKEN_FILE': str(tokens)}, headers=headers['r']) as daemon:
+    settings = {'INGESTD_API_TOKEN_FILE': str(tokens), 'INGESTD_CLUSTER_UNIQUE_NAMES': 'false'}
+    with bench.daemon(environment=settings, headers=headers['r']) as daemon:
         alice, bob = (API(daemon.api.host, daemon.api.port, headers[letter]) for letter in 'ab')
         root = upload(alice, b'A', name='data', meta_team='north')
         before = daemon.pins()[root]

@@ -138,7 +138,7 @@ s3(manager).delete_bucket(Bucket='emptied')
 
 @mark('ci')
 def owners_cannot_take_break_or_reset_each_others_buckets(bench):
-    service = SecureService(bench)
+    service = SecureService(bench, INGESTD_CLUSTER_UNIQUE_NAMES='false')
     service.python(f'ADMIN = {str(service.daemon.directory / "admin.token")!r}\n{OWNERS}', AWS)
 
 

@@ -21,7 +21,7 @@ class Site:
     def __init__(self, bench, program=None):
         self._bench = bench
         self.tokens = bench.directory / 'tokens'
-        self.tokens.write_text(f'{ADMIN}\n{LAB} read,ingest owner=lab dataset=lab-* quota=8MiB\n')
+        self.tokens.write_text(f'{ADMIN} admin\n{LAB} read,ingest owner=lab dataset=lab-* quota=8MiB\n')
         self.daemon = Server(
             bench, 2, '--copies', '1', arguments=['--token-file', str(self.tokens)], environment=SETTINGS,
             program=program)
@@ -110,7 +110,7 @@ def released_programs_grant_nothing_for_a_read_only_pattern(bench):
     expect(not admin.run('tokens', 'ls', '--enc', 'json')[0], 'the released daemon has created a token')
     site.daemon.stop()
     for options in 'read,ingest read-dataset=a', 'read quota=1GiB read-dataset=a', 'read dataset=b read-dataset=a':
-        site.tokens.write_text(f'{ADMIN}\n{LAB} {options}\n')
+        site.tokens.write_text(f'{ADMIN} admin\n{LAB} {options}\n')
         output = site.daemon.ingestd('check-config', '--token-file', site.tokens, status=None)
         expect('line 2' in output, 'the released daemon reports %s', output)
 

@@ -79,7 +79,7 @@ class Server:
         command = re.search(r'ExecStart=/usr/bin/(.*)', (REPOSITORY / 'packaging/ingestd.service').read_text())[1]
         with open(self._root / 'daemon.log', 'w') as log:
             self._daemon = self._spawn(
-                'umask 077; cd /; export AWS_ENDPOINT_URL_S3=http://127.0.0.1:1; '
+                'cd /; export AWS_ENDPOINT_URL_S3=http://127.0.0.1:1; '
                 f'exec setpriv --reuid ingestd --regid ingestd --clear-groups --pdeathsig KILL {command}', log)
         self.wait_for('curl -fsk https://localhost:9094/readyz')
 

@@ -173,7 +173,8 @@ def a_revocation_ends_the_uploads_that_wait(bench):
     require_tokens(bench, cluster.peers)
     other, coordinator = cluster.peers
     (path := bench.directory / 'more-tokens').touch(mode=0o600)
-    path.write_text((bench.directory / 'tokens').read_text() + (local := 'token-of-the-coordinator-alone') + '\n')
+    shared, local = (bench.directory / 'tokens').read_text().strip(), 'token-of-the-coordinator-alone'
+    path.write_text(f'{shared} admin\n{local} admin\n')
     coordinator.environment['INGESTD_API_TOKEN_FILE'] = str(path)
     with cluster:
         expect_newest_version(coordinator)

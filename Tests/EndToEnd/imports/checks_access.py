@@ -55,9 +55,10 @@ def no_import_reads_outside_its_prefixes(bench):
 def tokens_limit_imports_and_credentials_stay_secret(bench):
     files = {'lab/a': b'a', 'lab/b': bench.random.randbytes(900_000), 'other/c': b'c'}
     (bench.directory / 'tokens').write_text(ADMIN + '\n')
+    chosen = {'INGESTD_LOG_LEVEL': 'debug', 'INGESTD_CLUSTER_UNIQUE_NAMES': 'false'}
     with Source(files) as source, bench.daemon(
             '--token-file', str(bench.directory / 'tokens'), headers=bearer(ADMIN),
-            environment=settings(bench, source.url, 's3://b', source.url) | {'INGESTD_LOG_LEVEL': 'debug'}) as daemon:
+            environment=settings(bench, source.url, 's3://b', source.url) | chosen) as daemon:
         def admin():
             return Importer(bench, daemon)
 

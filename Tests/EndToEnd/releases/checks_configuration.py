@@ -9,7 +9,7 @@ from daemon import eventually, expect
 from release_fixtures import FOLDER
 from releases.checks_release import released_daemon, switch
 
-NEW_DEFAULTS = {'cluster.copies': 'auto', 'cluster.refuse-weaker-placement': 'true'}
+NEW_DEFAULTS = {'cluster.copies': 'auto', 'cluster.refuse-weaker-placement': 'true', 'cluster.unique-names': 'true'}
 
 
 def generated_files():
