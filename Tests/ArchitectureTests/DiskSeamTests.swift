@@ -95,6 +95,9 @@ struct DiskSeamTests {
             "CShims/CShims.c: return sync_file_range(descriptor, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);",
             "PosixIO/FileDescriptor+Mappings.swift: return repeatingInterrupted { fdatasync(number) } == 0",
         ],
+        "only reads the project of a directory": [
+            "PosixIO/FileSystem+Projects.swift: let result = ioctl(directory.number, getExtendedAttributes, &words)"
+        ],
         "only reads the mount table": [
             "ClusterCore/Local/StoragePool.swift: let mounts = try? FileHandle(forReadingAtPath: \"/proc/self/mounts\")?.readToEnd()"
         ],

@@ -20,4 +20,15 @@ struct StoragePoolTests {
     func datasetsAndSubvolumesBelongToTheirPool(path: String, pool: StoragePool) {
         #expect(StoragePool(path: path, device: 7, mounts: Self.mounts) == pool)
     }
+
+    @Test func aDiskWithItsOwnQuotaDoesNotDivideIt() {
+        let fileSystems = SharedFileSystems()
+        let projects: [String: UInt32?] = ["a": 1, "b": 2, "c": 2, "unlimited": nil]
+        for (path, project) in projects {
+            fileSystems.record(SpaceSource(pool: .device(7), quotaProject: project), at: path)
+        }
+        fileSystems.record(SpaceSource(pool: .device(8), quotaProject: 1), at: "elsewhere")
+        let counts = ["a", "b", "c", "unlimited", "elsewhere"].map(fileSystems.holderCount)
+        #expect(counts == [1, 2, 2, 4, 1])
+    }
 }

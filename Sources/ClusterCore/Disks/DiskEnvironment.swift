@@ -68,8 +68,8 @@ final class DiskEnvironment: Sendable {
     func recordDataDirectory() async throws {
         guard settings.storesShards else { return }
         let path = daemon.storage.store.dataDirectory
-        let pool = try await daemon.storage.workers.run { try StoragePool(holding: path) }
-        gauge.fileSystems.record(pool, at: path)
+        let source = try await daemon.storage.workers.run { try SpaceSource(of: path) }
+        gauge.fileSystems.record(source, at: path)
     }
 
     // MARK: Catalogues

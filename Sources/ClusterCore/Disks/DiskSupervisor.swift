@@ -206,19 +206,19 @@ final class DiskSupervisor: Sendable {
         if case .joined = environment.stage.withLock({ $0 }) {
             try await checkState(for: label, on: workers)
         }
-        let (disk, device, pool) = try await workers.run { [self] in
+        let (disk, device, source) = try await workers.run { [self] in
             let lock = try DirectoryLock(path)
             session.lock.withLock { $0 = lock }
             let disk = try LocalDisk(
                 path: path, label: label, workers: workers, in: environment, log: log
             ) { [interruption = session.interruption] in interruption.resolve(.success($0)) }
-            return (disk, try FileSystem.loadStatus(path)?.device, try StoragePool(holding: path))
+            return (disk, try FileSystem.loadStatus(path)?.device, try SpaceSource(of: path))
         }
         let encryption = device.map { DiskEncryption(device: $0) } ?? .unknown
         try update(session) {
             $0.disk = disk
-            $0.report.pool = pool
-            environment.gauge.fileSystems.record(pool, at: path)
+            $0.report.pool = source?.pool
+            environment.gauge.fileSystems.record(source, at: path)
             $0.openedAt = .now
             $0.report.encryption = encryption
         }

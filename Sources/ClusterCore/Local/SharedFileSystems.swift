@@ -3,15 +3,13 @@ import Synchronization
 /// Which holders of a daemon store their files on the same file system.
 final class SharedFileSystems: Sendable {
     /// By path. Each disk has its own tasks and threads.
-    private let pools = Mutex<[String: StoragePool]>([:])
+    private let sources = Mutex<[String: SpaceSource]>([:])
 
-    /// - Parameter pool: `nil` for a holder that has gone offline.
-    func record(_ pool: StoragePool?, at path: String) { pools.withLock { $0[path] = pool } }
+    /// - Parameter source: `nil` for a holder that has gone offline.
+    func record(_ source: SpaceSource?, at path: String) { sources.withLock { $0[path] = source } }
 
     /// The number of holders that divide the free space at a path among them.
     func holderCount(at path: String) -> Int {
-        pools.withLock { pools in
-            pools[path].map { own in pools.values.count { $0 == own } } ?? 1
-        }
+        sources.withLock { $0[path]?.holderCount(among: $0.values) ?? 1 }
     }
 }
