@@ -60,6 +60,10 @@ package enum ErrorCode: String, CaseIterable, Sendable {
     case baseBlockMissing = "base-block-missing"
     /// The dataset's newest version is not the one that `if-version` names.
     case versionConflict = "version-conflict"
+    /// A commit would replace paths that have changed since its draft wrote them.
+    case commitConflict = "commit-conflict"
+    /// Changes that are pending in the draft of S3 would hide a write.
+    case uncommittedObjects = "uncommitted-objects"
     case versionTagged = "version-tagged"
     case versionLocked = "version-locked"
     /// A reference matches several datasets.
@@ -103,6 +107,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .pathConflict, .conflict, .tooFewPeers, .offsetMismatch, .uploadComplete,
             .contentChanged, .pinnedLonger, .baseBlockMissing, .upgradeRequired:
             409
+        case .commitConflict, .uncommittedObjects: 409
         case .uploadGone: 410
         case .lengthRequired: 411
         case .preconditionFailed, .protocolVersion: 412
@@ -184,6 +189,8 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .contentChanged: "The content changed during the upload"
         case .baseBlockMissing: "A block is in neither the upload nor its base"
         case .versionConflict: "The dataset has a different newest version"
+        case .commitConflict: "The commit would replace newer changes"
+        case .uncommittedObjects: "The paths have uncommitted S3 changes"
         case .versionTagged: "The version is tagged"
         case .versionLocked: "The version is locked"
         case .ambiguousReference: "The reference matches several datasets"

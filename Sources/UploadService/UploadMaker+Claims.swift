@@ -99,10 +99,14 @@ extension UploadMaker {
     ) async throws -> Outcome {
         let quota = options.owner == token?.owner ? token?.quotaByteCount : nil
         let destination = EditDestination(options: options, intent: intent, quotaByteCount: quota)
-        return try await editor.drafts.reader.attributes.adding(root, to: destination) { previous in
-            let content = try await bases.reader.open(root) { state in
+        func open() async throws -> DatasetReader {
+            try await bases.reader.open(root) { state in
                 state.root(root).map { state.indexedLayers(of: $0.upload) } ?? []
             }
+        }
+        try await editor.drafts.reader.checkNoObjectHides(root, addedWith: options, content: open)
+        return try await editor.drafts.reader.attributes.adding(root, to: destination) { previous in
+            let content = try await open()
             var version = NewVersion(root: root, in: content, after: previous, to: destination)
             version.original = try await peer.driver.read {
                 $0.attributeSource(ofPinning: root, with: options, named: source)

@@ -142,6 +142,7 @@ package final class UploadMaker: Sendable {
         session.mayReadStoredBlocks = token?.mayListAllPins ?? !owners.hasAccessControl
         session.mayCreatePlainPins = token?.isRestricted != true
         session.attributes = editor.drafts.reader.attributes
+        session.drafts = editor.drafts.reader
         session.token = token
         session.replacementGuard = ReplacementGuard(
             parameters, options, editor: editor, driver: peer.driver)

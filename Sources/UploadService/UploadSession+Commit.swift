@@ -34,6 +34,7 @@ extension UploadSession {
                 siblings = try await commit(summary, with: others, newShards: newShards)
             } else {
                 await publishIndex(of: entry.cid, newShards: newShards)
+                try await checkNoObjectHides(entry.cid)
                 try await commit(summary)
             }
         } catch CommitError.pinnedLonger(let root, let end) {
@@ -167,8 +168,7 @@ extension UploadSession {
             if let id = attributeSource { original = try await peer.driver.read { $0.claim(id) } }
             guard previous != nil || original != nil || plan.options.request?.number != nil
             else { return nil }
-            let own = writer.shardCount > 0 ? [IndexedLayer(id: id, root: root)] : []
-            let content = try await reader.open(root, layers: baseLayers() + own)
+            let content = try await openSealed(root)
             var version = NewVersion(root: root, in: content, after: previous, to: destination)
             (version.nodes, version.original) = (layer.nodes, original)
             return version
@@ -177,6 +177,17 @@ extension UploadSession {
             summary.attributes = change
             try await writer.commit(summary)
         }
+    }
+
+    private func checkNoObjectHides(_ root: CID) async throws {
+        try await drafts?.checkNoObjectHides(root, addedWith: writer.plan.options) {
+            try await openSealed(root)
+        }
+    }
+
+    private func openSealed(_ root: CID) async throws -> DatasetReader {
+        let own = writer.shardCount > 0 ? [IndexedLayer(id: id, root: root)] : []
+        return try await reader.open(root, layers: baseLayers() + own)
     }
 
     /// Pins all roots of a CAR or none, and returns the entries of the additional ones.
@@ -203,6 +214,7 @@ extension UploadSession {
                 try await writer.checkQuota()
             }
             await publishIndex(of: first.root, newShards: newShards)
+            try await checkNoObjectHides(first.root)
             try await joint.add(first, of: writer)
             try await joint.commit()
         } catch {

@@ -39,6 +39,8 @@ final class UploadSession: BlockSink {
     /// Decides which other datasets a warning may mention.
     var token: TokenRecord?
     var replacementGuard: ReplacementGuard?
+    /// Refuses a version that uncommitted S3 objects would hide.
+    var drafts: DraftReader?
     /// Takes the root instead of a pin.
     var edit: UploadEdit?
     /// Derives the attributes of a new version. Without it, all of its files count as new.

@@ -49,7 +49,6 @@ extension PinCommand {
                 let job = noWait ? queued : try await follow(queued, client)
                 if job.state == .pinned, !job.name.isEmpty {
                     await NameWarning.show(for: job.name, client)
-                    await DraftNotice.warnWriter(of: DatasetAddress(job.name), client)
                 }
                 return (root, job)
             }

@@ -14,6 +14,8 @@ final class DraftCheck {
         var basis: DraftSnapshot.Basis
         let result: DraftWriteResult
         let hasOnlyAdditions: Bool
+        /// See `DraftSnapshot.basisOfChanges`.
+        var version: PathWalker?
     }
 
     private let requests: [DraftRequest]
@@ -54,7 +56,7 @@ final class DraftCheck {
                     results.append(.failure(error))
                 }
             }
-            planned = try await encode(snapshot.view.staged)
+            planned = try await encodeStagedChanges(of: snapshot)
             return DraftWriteMachine.Check(
                 position: snapshot.position, accepted: accepted, run: planned?.run.root)
         }
@@ -63,7 +65,10 @@ final class DraftCheck {
     /// Emits the run of the accepted changes.
     func writeRun(emit: BlockSink) async throws -> RunSummary {
         if case .stream(let changes) = requests[0].changes {
-            return try await RunWriter.write(changes(), linksFiles: linksFiles, emit: emit)
+            let source = try await changes()
+            return try await RunWriter.write(
+                stream?.version?.recordingBases(of: source) ?? source, linksFiles: linksFiles,
+                emit: emit)
         }
         guard let planned else { preconditionFailure("no request was accepted") }
         for block in planned.blocks {
@@ -108,16 +113,21 @@ final class DraftCheck {
                 return known.result
             }
             try await snapshot.view.check(changes(), ignoringMissing: request.ignoresMissing)
-            let checked = try await survey(changes(), of: request, in: snapshot)
+            var checked = try await survey(changes(), of: request, in: snapshot)
+            checked.version = try await snapshot.basisOfChanges()
             stream = checked
             return checked.result
         }
     }
 
-    private func encode(_ batch: ChangeBatch) async throws -> (RunSummary, [Block])? {
+    private func encodeStagedChanges(of snapshot: DraftSnapshot) async throws -> (
+        RunSummary, [Block]
+    )? {
+        let batch = snapshot.view.staged
         guard !batch.changes.isEmpty else { return nil }
+        let changes = try await snapshot.basisOfChanges()?.recordingBases(of: batch.source)
         var blocks: [Block] = []
-        let run = try await RunWriter.write(batch.source, linksFiles: linksFiles) {
+        let run = try await RunWriter.write(changes ?? batch.source, linksFiles: linksFiles) {
             blocks.append(Block(cid: $0, bytes: $1))
         }
         return (run, blocks)

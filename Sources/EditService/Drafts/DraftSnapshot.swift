@@ -64,6 +64,8 @@ package struct DraftSnapshot: Sendable {
         /// `nil` for an internal draft, which has no version beneath it.
         let root: CID?
         let layers: [IndexedLayer]
+        /// Whether its changes record what they replace. The commit of S3's draft never conflicts.
+        let recordsBases: Bool
         /// Those of the version beneath the draft.
         let attributes: AttributeBasis?
         /// Only for a multipart upload, whose writes are independent and can be sent again. Its view
@@ -76,6 +78,9 @@ package struct DraftSnapshot: Sendable {
             lastDraftEnd = dataset.map { state.lastDraftEnd(of: $0.id) } ?? 0
             let id = dataset.map { DraftID(dataset: $0.id, name: address.name) }
             draft = id.flatMap(state.draft)
+            recordsBases =
+                state.clusterVersion >= 10 && address.name != DraftID.objects
+                && !address.name.hasPrefix(".")
             root = id.flatMap(state.record(beneath:))?.root
             layers = id.map { state.indexedLayers(of: $0, with: nil) } ?? []
             attributes = id.flatMap(state.version(beneath:)).map {
@@ -98,6 +103,12 @@ package struct DraftSnapshot: Sendable {
     /// The root of the newest version. An internal draft has none.
     package var root: CID? { basis.root }
     package var version: Claim? { basis.attributes?.claim }
+
+    /// The version that the changes of a write are based on; `nil` if the draft does not record that.
+    func basisOfChanges() async throws -> PathWalker? {
+        basis.recordsBases ? try await PathWalker(root: root, reader: view.reader) : nil
+    }
+
     /// Finds the parts of a multipart upload that have lost data.
     package var lostParts: VersionLosses {
         VersionLosses(shards: basis.lostShards, content: content)

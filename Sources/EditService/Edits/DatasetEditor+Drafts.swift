@@ -87,6 +87,8 @@ extension DatasetEditor {
                     }
                 }
                 guard try await moved().nonEmpty() != nil else { return }
+                // A move that is refused must leave no copy behind.
+                _ = try await move(from, to: to, in: destination, .dryRun)
                 try await drafts.writer.write(DraftRequest(.stream(moved)), to: target)
             }
         }
@@ -204,7 +206,7 @@ extension DatasetEditor {
             }
         }
         if !mode.isDryRun {
-            document.draftIdentity = try await peer.driver.read(.applied) { state in
+            document.draftIdentity = try await peer.driver.read(.applied) { state -> Int? in
                 guard let upload = result.upload else {
                     return state.draft(writtenWith: destination.options)?.identity
                 }

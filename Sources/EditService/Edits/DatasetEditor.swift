@@ -122,6 +122,7 @@ package final class DatasetEditor: Sendable {
     package func commit(
         _ destination: EditDestination, skippingLost: Bool = false, _ mode: Mode = .apply,
         mayChangeKinds: Bool = true, expecting draft: DraftCondition? = nil,
+        replacing basis: CommitBasis = .eachWrite,
         selection: @escaping @Sendable (any ChangeSource) -> any ChangeSource = { $0 }
     ) async throws -> EditOutcome {
         var committing = destination
@@ -129,7 +130,7 @@ package final class DatasetEditor: Sendable {
         committing.quotaByteCount = try await overdraft(of: destination)
         let edit = TreeEdit(
             operation: .commit(skipsLost: skippingLost), selection: selection,
-            mayChangeKinds: mayChangeKinds, expectedDraft: draft)
+            mayChangeKinds: mayChangeKinds, expectedDraft: draft, commitBasis: basis)
         return try await apply(edit, to: committing, mode)
     }
 

@@ -46,6 +46,7 @@ struct TreeEdit: Sendable {
     var mayChangeKinds = false
     /// What a commit requires of its draft.
     var expectedDraft: DraftCondition?
+    var commitBasis = CommitBasis.eachWrite
 
     /// The size of the payload's DAG.
     var addedByteCount: Int {

@@ -82,9 +82,7 @@ extension AuthorizedImport {
             } else {
                 try await plan.add(archive(in: objects))
             }
-            if objects.report.unchangedCount > 0 || parameters.deletes {
-                objects.report.compared = newest.version?.id
-            }
+            objects.report.compared = newest.version?.id
             // Even without a change, a commit applies the options and the dataset's policy, and
             // restores lost directories.
             let run = try await plan.finish(
@@ -221,8 +219,12 @@ extension AuthorizedImport {
         destination.options.request?.draft = job.draft.name
         let table = try await snapshot(of: job.table.name, in: destination)
         let plan = try PlanReader(units: 1...job.totals.unitCount, in: table.view)
+        let compared = try await environment.driver.read { [id = job.totals.compared] state in
+            id.flatMap(state.claim)?.root
+        }
         _ = try await environment.maker.editor.commit(
-            destination, mayChangeKinds: parameters.deletes
+            destination, mayChangeKinds: parameters.deletes,
+            replacing: parameters.overwrites ? .anything : .version(compared)
         ) {
             CommittedChanges(
                 job: job.id, plan: plan, draft: ChangeCursor($0),
@@ -232,8 +234,9 @@ extension AuthorizedImport {
 
     /// The plan has only the differences from one version, so it does not fit an older one.
     @Sendable private func checkNothingIsMissing() async throws {
+        let dependsOnVersion = job.totals.unchangedCount > 0 || parameters.deletes
         let problem = try await environment.driver.read { [job] state -> String? in
-            if let id = job.totals.compared, state.claim(id)?.isLive != true {
+            if dependsOnVersion, let id = job.totals.compared, state.claim(id)?.isLive != true {
                 return "the version that the source was compared with was removed or has expired"
             }
             return state.draft(job.draft).map(state.isIntact) == false

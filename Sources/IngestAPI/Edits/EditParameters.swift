@@ -14,7 +14,7 @@ package struct EditParameters: Equatable, Sendable {
             case .remove: ["path", "temporary"]
             case .move: ["from", "to", "temporary"]
             case .copy: ["from", "from-owner", "to", "temporary"]
-            case .commit: ["skip-lost", "new-version"]
+            case .commit: ["skip-lost", "new-version", "overwrite"]
             }
         }
     }
@@ -49,6 +49,8 @@ package struct EditParameters: Equatable, Sendable {
     package var isDryRun = false
     /// A commit leaves out the writes whose list of changes is lost.
     package var skipsLost = false
+    /// A commit also replaces paths that have changed since its draft wrote them.
+    package var overwrites = false
     /// A commit makes a version even if only attributes have changed.
     package var isNewVersion = false
     /// For a dataset whose CID options are not recorded.
@@ -74,6 +76,7 @@ package struct EditParameters: Equatable, Sendable {
         if kind != .commit { isTemporary = try reader.isTemporary(draft) }
         isDryRun = try reader.flag("dry-run") ?? false
         if kind == .commit { skipsLost = try reader.flag("skip-lost") ?? false }
+        if kind == .commit { overwrites = try reader.flag("overwrite") ?? false }
         if kind == .commit { isNewVersion = try reader.flag("new-version") ?? false }
         profile = try reader.profile()
         version = try VersionParameters(&reader, name: name)
@@ -95,6 +98,7 @@ package struct EditParameters: Equatable, Sendable {
         values.append(("draft-id", draftIdentity?.description))
         values.append(("temporary", isTemporary ? "true" : nil))
         values.append(("skip-lost", skipsLost ? "true" : nil))
+        values.append(("overwrite", overwrites ? "true" : nil))
         values.append(("new-version", isNewVersion ? "true" : nil))
         return values.compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
             + version.queryItems

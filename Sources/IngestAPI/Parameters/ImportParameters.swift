@@ -10,6 +10,8 @@ package struct ImportParameters: Equatable, Sendable {
     /// Removes what the source does not have.
     package let deletes: Bool
     package let keepsGoing: Bool
+    /// Also replaces paths that change during the import.
+    package let overwrites: Bool
     /// Stores what the symlinks of a mounted directory point to.
     package let followsSymlinks: Bool
     /// The ETags of a bucket only look like MD5s, so they are neither verified nor kept.
@@ -26,7 +28,7 @@ package struct ImportParameters: Equatable, Sendable {
 
     private static let names = [
         "urls", "delete", "keep-going", "rate", "format", "max-expansion", "name-encoding",
-        "ignore", "dereference-symlinks", "opaque-etags",
+        "ignore", "dereference-symlinks", "opaque-etags", "overwrite",
     ]
     private static let refused = [
         "draft", "base", "mode", "mtime", "wrap-with-directory", "if-absent",
@@ -37,6 +39,7 @@ package struct ImportParameters: Equatable, Sendable {
         isList = try reader.flag("urls") ?? false
         deletes = try reader.flag("delete") ?? false
         keepsGoing = try reader.flag("keep-going") ?? false
+        overwrites = try reader.flag("overwrite") ?? false
         followsSymlinks = try reader.flag("dereference-symlinks") ?? false
         hasOpaqueETags = try reader.flag("opaque-etags") ?? false
         bytesPerSecond = try reader.size("rate", in: 1024...Int.max)

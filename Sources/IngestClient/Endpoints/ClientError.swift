@@ -56,7 +56,9 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     package var endsUpload: Bool {
         guard case .refused(let document) = self, !isPassing else { return false }
         // The cluster may become one that takes it.
-        let isOfCluster = [ErrorCode.tooFewPeers, .conflict].contains { $0.type == document.type }
+        let isOfCluster = [ErrorCode.tooFewPeers, .conflict, .uncommittedObjects].contains {
+            $0.type == document.type
+        }
         return !isOfCluster && [400, 404, 409, 410, 413].contains(document.status)
     }
 

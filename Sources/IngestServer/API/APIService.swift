@@ -104,7 +104,8 @@ package final class APIService: Sendable {
         let pins = PinRoutes(editor: editor, resolver: resolver) { try await fetches.submit($0) }
         let catalog = CatalogRoutes(
             editor: editor, resolver: resolver, views: views, maker: maker,
-            lockLimit: settings.lockLimit, defaultDraft: settings.defaultDraft)
+            lockLimit: settings.lockLimit, defaultDraft: settings.defaultDraft,
+            commitInterval: peer.settings.timers.housekeeping)
         let groups: [[Route]] = [
             UploadRoutes(
                 uploads: uploads, maker: maker, slots: slots, admission: admission,

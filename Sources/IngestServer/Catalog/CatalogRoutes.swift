@@ -23,6 +23,8 @@ struct CatalogRoutes: Sendable {
     let lockLimit: Duration
     /// The setting `api.default-draft`.
     let defaultDraft: String?
+    /// Between the checks for automatic commits.
+    let commitInterval: Duration
 
     var driver: any ReplicatedState { editor.driver }
 
@@ -112,20 +114,7 @@ struct CatalogRoutes: Sendable {
             }
         var context = try RootResolver.Context(call, in: scope)
         context.usesReleasedCodes = false
-        let found = try await resolver.resolve(
-            reference, allowingPath: parameters.allowsPath, context)
-        var document = ResolutionDocument(root: found.root.description)
-        document.path = found.path
-        document.name = found.name
-        document.owner = found.owner
-        document.version = found.claim?.version?.number
-        if let version = found.claim?.version {
-            document.drafts = try await driver.read { state in
-                let isNewest = state.version(.latest, of: version.dataset)?.id == found.claim?.id
-                return isNewest ? state.draftNames(of: version.dataset) : nil
-            }
-        }
-        return document
+        return try await describe(reference, allowingPath: parameters.allowsPath, context)
     }
 
     private func list(_ call: APICall, _ parameters: CatalogParameters) async throws -> Response {

@@ -43,6 +43,9 @@ struct DraftRoutes: Sendable {
                     document.isDefault =
                         catalog.defaultDraft.map { $0 == draft.id.name }
                         ?? (state.implicitDrafts(of: dataset.id).map(\.id) == [draft.id])
+                    if catalog.isCommitScheduled(for: draft, in: state) {
+                        document.isCommitScheduled = true
+                    }
                     return document
                 }.sorted {
                     ($0.dataset, $0.owner ?? "", $0.name) < ($1.dataset, $1.owner ?? "", $1.name)

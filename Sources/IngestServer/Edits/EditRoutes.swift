@@ -102,7 +102,8 @@ struct EditRoutes: Sendable {
                 return try await editor.versionAmendment(destination, mode).document
             }
             let outcome = try await editor.commit(
-                destination, skippingLost: given.skipsLost, mode, expecting: seen)
+                destination, skippingLost: given.skipsLost, mode, expecting: seen,
+                replacing: given.overwrites ? .anything : .eachWrite)
             return try await addingNameWarnings(to: outcome, in: destination, for: call)
         }
     }

@@ -181,6 +181,9 @@ extension PinsetState {
             return
         }
         draft.writes.removeAll { options.sources.contains($0.id) }
+        if clusterVersion >= 10, let root = claim(result.claim)?.root {
+            draft.lastCommit = Draft.PartialCommit(root: root, time: logTime)
+        }
         save(draft)
         completeImport(committing: draft.id, result)
     }

@@ -55,7 +55,7 @@ package struct ImportReport: Equatable, Sendable {
     package var fetched = ImportCount()
     /// Objects that the newest version or the draft already has.
     package var unchangedCount = 0
-    /// The version that the plan depends on for unchanged or removed files.
+    /// The version that the source was compared with.
     package var compared: ClaimID?
     package var removedCount = 0
     package var failed = ImportOmissions()

@@ -47,7 +47,6 @@ extension DatasetCommand {
                     Console.shared.warn(
                         "some of its data cannot be read now; see ingest-cli status \(entry.name)")
                 }
-                DraftNotice.warnWriter(entry.drafts, of: entry.name)
             }
         }
 

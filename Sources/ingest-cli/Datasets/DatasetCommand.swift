@@ -52,7 +52,8 @@ struct DatasetCommand: AsyncParsableCommand {
 
         @Option(
             help: ArgumentHelp(
-                "Commit the S3 draft after this long without a write, e.g. 10m; off to stop.",
+                "Commit the S3 draft after this long without a write, e.g. 10m, and under steady "
+                    + "writes within six such periods; off to stop.",
                 valueName: "duration"))
         var autoCommit: String?
 

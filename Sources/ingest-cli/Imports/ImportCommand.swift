@@ -76,6 +76,9 @@ struct ImportCommand: AsyncParsableCommand {
     @Flag(help: "Commit although objects have failed. Their previous versions stay.")
     var keepGoing = false
 
+    @Flag(help: "Also replace the paths that other writers change during the import.")
+    var overwrite = false
+
     @Option(help: "Bytes per second that all servers together read from the source, e.g. 200MB.")
     var rate: String?
 
@@ -139,7 +142,7 @@ struct ImportCommand: AsyncParsableCommand {
             "urls": urls == nil ? nil : "true", "delete": delete ? "true" : nil,
             "format": format, "max-expansion": maxExpansion?.description,
             "name-encoding": nameEncoding, "ignore": (rules + patterns).joined(separator: "\n"),
-            "keep-going": keepGoing ? "true" : nil,
+            "keep-going": keepGoing ? "true" : nil, "overwrite": overwrite ? "true" : nil,
             "dereference-symlinks": dereferenceSymlinks ? "true" : nil,
             "opaque-etags": opaqueEtags ? "true" : nil,
             "rate": try rate.map { "\(try FlagValue.size($0, flag: "--rate"))" },

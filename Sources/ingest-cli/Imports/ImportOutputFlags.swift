@@ -40,7 +40,6 @@ struct ImportOutputFlags: ParsableArguments {
             if Console.shared.outputIsTerminal, !quieter, !service.isJSON {
                 try await Self.printStored(by: job, client)
             }
-            await DraftNotice.warnWriter(of: DatasetAddress(job.dataset, owner: job.owner), client)
         } else if service.isJSON {
             try Console.shared.printLine(JSONBody.encode(job))
         }
