@@ -14,6 +14,8 @@ struct MirrorDestination {
     let isDryRun: Bool
     /// The roots that a dry run has reported as copied.
     var planned: Set<CID> = []
+    /// The datasets whose own newest version has been displaced.
+    var diverged: Set<String> = []
 
     var client: ServiceClient { context.client }
 
@@ -33,7 +35,8 @@ struct MirrorDestination {
     }
 
     /// Call it before the newest version is displaced, because retention may then remove it.
-    func protect(_ newest: MirroredPin, from origin: MirrorComparison.Origin) async throws {
+    mutating func protect(_ newest: MirroredPin, from origin: MirrorComparison.Origin) async throws
+    {
         let reference = "\(newest.name)@\(newest.number)"
         switch origin {
         case .shared, .removedAtSource: break
@@ -42,6 +45,7 @@ struct MirrorDestination {
                 "warning: the source does not have \(newest.root), which was the newest version "
                     + "of '\(newest.name)' at the destination")
         case .own:
+            diverged.insert(newest.name)
             let name = ConflictTag.name(for: newest)
             if !newest.tags.contains(name) {
                 try await tag(newest.number, of: newest.name, as: name, isMoved: false)

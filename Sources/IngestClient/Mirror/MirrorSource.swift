@@ -31,9 +31,12 @@ struct MirrorSource {
     let hasCatalog: Bool
     let owner: String?
 
-    /// - Parameter references: Empty for everything.
+    /// - Parameters:
+    ///   - references: Empty for everything.
+    ///   - drafted: Datasets that exist even if they have no version.
     /// - Returns: By name; the empty name stands for the plain pins.
-    func select(_ references: [String]) async throws -> [String: Selection] {
+    func select(_ references: [String], drafted: [String] = []) async throws -> [String: Selection]
+    {
         var selections: [String: Selection] = [:]
         func add(_ name: String, _ owner: String?, _ change: (inout Selection) -> Void) {
             selections[name, default: Selection()].owners.insert(owner ?? Self.noOwner)
@@ -64,6 +67,7 @@ struct MirrorSource {
             let pins = (listing ?? []).filter {
                 cid == nil ? $0.name == reference : $0.root.asV1 == cid
             }
+            if pins.isEmpty, drafted.contains(reference) { continue }
             guard !pins.isEmpty, !reference.isEmpty else { throw unknown(reference) }
             for pin in pins {
                 add(pin.name, pin.owner) {

@@ -41,14 +41,17 @@ package struct PinMirror {
     /// Continues after the failure of a single pin.
     ///
     /// - Parameter references: Datasets, versions or root CIDs; empty for everything.
-    package func run(_ references: [String], report: Reporter) async throws {
+    package func run(_ references: [String], report: Reporter) async throws -> MirrorGaps {
         var destination = try await connect()
+        var gaps = MirrorGaps()
         let origin = MirrorSource(
             client: source, hasCatalog: try await retrying { try await source.hasCatalog() },
             owner: owner)
-        if origin.hasCatalog { try await mentionDrafts(among: references) }
-        let selections = try await retrying { try await origin.select(references) }
-        try await mentionDestinationDrafts(of: Set(selections.keys))
+        // Before the versions are listed, so that a concurrent commit cannot be missed by both.
+        if origin.hasCatalog { gaps.uncommitted = try await reviewDrafts(among: references) }
+        let selections = try await retrying {
+            try await origin.select(references, drafted: gaps.uncommitted)
+        }
         for (name, selection) in selections.sorted(by: { $0.key < $1.key }) {
             let history = try await retrying { try await origin.history(named: name, selection) }
             let pins = history.live
@@ -68,28 +71,24 @@ package struct PinMirror {
                 try await copyVersions(history, at: positions, of: name, to: &destination, report)
             }
         }
+        gaps.diverged = destination.diverged.sorted()
+        return gaps
     }
 
-    private func mentionDrafts(among references: [String]) async throws {
-        for draft in try await retrying({ try await source.drafts(of: nil, owner: owner) })
-        where references.isEmpty || references.contains(draft.dataset)
-            || references.contains(draft.dataset + "@latest")
-        {
-            context.notify(
-                "\(draft.dataset) has uncommitted changes in draft \(draft.name), which are not "
-                    + "mirrored; run `ingest-cli commit` at the source to include them")
+    /// Returns the datasets whose S3 objects need a commit, and mentions the other drafts.
+    private func reviewDrafts(among references: [String]) async throws -> [String] {
+        var uncommitted: [String] = []
+        for draft in try await retrying({ try await source.drafts(of: nil, owner: owner) }) {
+            let isWhole = references.isEmpty || references.contains(draft.dataset)
+            if isWhole, draft.needsCommit {
+                uncommitted.append(draft.dataset)
+            } else if isWhole || references.contains(draft.dataset + "@latest") {
+                context.notify(
+                    "\(draft.dataset) has uncommitted changes in draft \(draft.name), which are not "
+                        + "mirrored; run `ingest-cli commit` at the source to include them")
+            }
         }
-    }
-
-    private func mentionDestinationDrafts(of datasets: Set<String>) async throws {
-        let client = context.client
-        guard try await retrying({ try await client.hasCatalog() }) else { return }
-        for draft in try await retrying({ try await client.drafts(of: nil, owner: nil) })
-        where datasets.contains(draft.dataset) {
-            context.notify(
-                "\(draft.dataset) has uncommitted changes in draft \(draft.name) at the "
-                    + "destination, which take precedence there over the mirrored files")
-        }
+        return uncommitted
     }
 
     private func connect() async throws -> MirrorDestination {
