@@ -11,10 +11,11 @@ struct MirrorCommand: AsyncParsableCommand {
             Versions keep their order, tags, messages, times, metadata and expiry, and their numbers \
             unless the destination has used them. A version transfers only the blocks that the \
             destination's newest one lacks. Drafts are not copied, and nothing is removed. Rerun an \
-            interrupted command to resume it. If some pins fail, the exit code is 3.
+            interrupted command to resume it. The exit code is 3 if some pins fail, or if a dataset \
+            has uncommitted S3 objects and no automatic commit is on schedule.
 
             If the source has nothing new, the destination keeps its newest version. If both sides \
-            have changed, the destination's own newest version is tagged first, with a warning.
+            have changed, the destination's own newest version is tagged first, and the exit code is 3.
 
             Examples:
               ingest-cli mirror --from https://a:9094 --to https://b:9094 photos
@@ -115,14 +116,21 @@ struct MirrorCommand: AsyncParsableCommand {
         (mirror.owner, mirror.copiesLatestOnly) = (rootOptions.owner, latest)
         mirror.isDryRun = dryRun
         var failureCount = 0
-        try await mirror.run(names) { root, name, version, outcome in
+        let gaps = try await mirror.run(names) { root, name, version, outcome in
             if case .failed = outcome { failureCount += 1 }
             try report(root, name, version, outcome)
         }
         if dryRun { Console.notify("dry run: nothing was changed") }
-        guard failureCount == 0 else {
-            throw CommandOutcome(.partial, "\(failureCount.counting("pin")) could not be mirrored")
+        var problems = gaps.uncommitted.map(DraftNotice.missingObjects)
+        problems += gaps.diverged.map {
+            "the destination's own changes of '\($0)' need to be merged into the mirrored version"
         }
+        if failureCount > 0 {
+            problems.append("\(failureCount.counting("pin")) could not be mirrored")
+        }
+        guard let last = problems.popLast() else { return }
+        problems.forEach(Console.notify)
+        throw CommandOutcome(.partial, last)
     }
 
     private func storage() throws -> AddParameters {

@@ -14,6 +14,9 @@ struct GetCommand: AsyncParsableCommand {
             are added to it. Existing files are overwritten only with --update, which downloads \
             only the blocks that differ. Runs of zeros become holes.
 
+            If NAME has uncommitted S3 objects, its newest version is saved and the exit code is 3, \
+            unless an automatic commit is on schedule. NAME@latest means only that version.
+
             --include and --exclude take .gitignore patterns, relative to the downloaded \
             directory. An entry is saved if it is included and not excluded.
 
@@ -111,7 +114,7 @@ struct GetCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await service.withClient { client in
-            let path = try await ContentPath(content, owner: rootOptions.owner, client)
+            let path = try await resolve(client)
             let (bar, meter) = (ProgressBar(isWanted: progress), ProgressMeter())
             try await bar.showing(meter, totalByteCount: nil) {
                 switch format {
@@ -119,6 +122,24 @@ struct GetCommand: AsyncParsableCommand {
                 case .car: try await getArchive(path, client, meter, showsTotal: bar.isShown)
                 }
             }
+            if let found = path.resolution, found.incomplete == true, let name = found.name {
+                throw CommandOutcome(.partial, DraftNotice.missingObjects(of: name))
+            }
+        }
+    }
+
+    /// A dataset that has only uncommitted objects has no version that could be resolved.
+    private func resolve(_ client: ServiceClient) async throws -> ContentPath {
+        do {
+            return try await ContentPath(content, owner: rootOptions.owner, client)
+        } catch DownloadError.unresolved(let document) {
+            // Whatever prevents the listing, the reference is still unknown.
+            let drafts = try? await client.drafts(of: nil, owner: rootOptions.owner)
+            let objects = drafts?.first {
+                $0.needsCommit && "\(content)/".hasPrefix($0.dataset + "/")
+            }
+            guard let objects else { throw DownloadError.unresolved(document) }
+            throw CommandOutcome(.partial, DraftNotice.missingObjects(of: objects.dataset))
         }
     }
 

@@ -26,6 +26,13 @@ enum DraftNotice {
         warnWriter(try? await client.catalogEntry(dataset).drafts, of: dataset.name)
     }
 
+    /// Explains the exit code of a copy that lacks the uncommitted S3 objects of a dataset.
+    static func missingObjects(of dataset: String) -> String {
+        "'\(dataset)' has uncommitted S3 objects, which were not copied; run `ingest-cli commit "
+            + "\(dataset)` first, or schedule commits with `ingest-cli dataset set \(dataset) "
+            + "--auto-commit 10m`"
+    }
+
     private static func summary(_ drafts: [String]?, of dataset: String?) -> String? {
         guard let drafts, let first = drafts.first, let dataset else { return nil }
         let place = drafts.count == 1 ? "the draft '\(first)'" : "\(drafts.count) drafts"
