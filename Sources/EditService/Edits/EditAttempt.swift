@@ -57,7 +57,10 @@ struct EditAttempt {
         }
         var blocks = OverlaidBlocks(edit.payload, over: [content, edit.source].compactMap(\.self))
         blocks.hasLostShards = try await !lostShards(of: basis.base?.upload).isEmpty
-        return try await apply(reading: blocks) { _, _ in }
+        try await checkNotOvertaken(reading: editor.tree(blocks))
+        let result = try await apply(reading: blocks) { _, _ in }
+        try await checkNotHidden(reading: editor.tree(blocks))
+        return result
     }
 
     /// After an error, the upload is aborted and the payload is as it was.
@@ -81,16 +84,17 @@ struct EditAttempt {
         let lost = try await lostShards(of: basis.base?.upload)
         var blocks = OverlaidBlocks(edit.payload, over: [held])
         blocks.hasLostShards = !lost.isEmpty
+        try await checkNotOvertaken(reading: editor.tree(blocks))
         let nodes = NodeWriter(
             builder: builder, memory: blocks.memory, held: held,
             copiedShardByteLimit: isCommit ? 0 : Self.copiedShardByteLimit)
+        var sharesLayers = try await mayShareLayers(keptByteCount: baseByteCount)
         // The tree need not change when a file is put again to replace a lost copy.
         if !blocks.memory.isEmpty, case .put(let entry, _) = edit.operation,
             try await keepsMemoryPayload()
         {
-            try await nodes.addTargets(of: [entry.cid], isFlat: false)
+            try await nodes.addTargets(of: [entry.cid], isFlat: !sharesLayers)
         }
-        var sharesLayers = try await mayShareLayers(keptByteCount: baseByteCount)
         if sharesLayers, case .put(let entry, _) = edit.operation,
             try await lacksOmittedLayers(builder.id)
         {
@@ -105,6 +109,7 @@ struct EditAttempt {
         }
         if sharesLayers { try await restoreNodes(of: lost, from: held, in: builder) }
         let totals = try await baseTotals(reading: blocks)
+        try await checkNotHidden(reading: editor.tree(blocks))
         let sealed = try await builder.seal(root: result.root.cid)
         var content = CommitMachine.Content(
             root: result.root.cid,
@@ -292,8 +297,9 @@ private struct NodeWriter {
             let links = try bytes.withUnsafeBytes { try DAGLinks.links(of: cid, $0) }
             try await addTargets(of: links, isFlat: isFlat)
         }
-        guard memory[cid] != nil else { return try await builder.append(cid, bytes) }
-        try await builder.append(cid, bytes, unlessStrongerIn: held)
+        // A flat version lists one copy of a block, and other files may have this one.
+        guard isFlat, memory[cid] != nil else { return try await builder.append(cid, bytes) }
+        try await builder.append(cid, bytes, replacingCopyIn: held)
     }
 
     func addTargets(of links: [CID], isFlat: Bool) async throws {

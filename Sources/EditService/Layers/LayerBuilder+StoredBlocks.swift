@@ -18,11 +18,13 @@ extension LayerBuilder {
         fileprivate var byteCount = 0
         /// The sizes of shards whose blocks may be copied, and `Int.max` for other shards.
         fileprivate var copyableByteCounts: [CID: Int] = [:]
-        /// Whether the new shards may get less protection than stored ones have.
-        fileprivate var mayWeakenCopies: Bool?
         /// Blocks to copy, which are read together.
-        fileprivate var copies: [LocatedBlock] = []
+        fileprivate var copies: [IndexedBlock] = []
         fileprivate var copyByteCount = 0
+        /// Blocks whose new copy is stored, but not indexed yet.
+        var duplicates: [Duplicate] = []
+        /// The bytes of the new copies that have lost to their originals.
+        var unlistedByteCount = 0
     }
 
     private static let batchCount = 256
@@ -77,20 +79,6 @@ extension LayerBuilder {
         }
     }
 
-    /// Like `append`, but borrows a stored copy that survives more than a new one would. Other files
-    /// may have the same block, and a layer lists only one copy.
-    ///
-    /// - Parameter source: From `heldReader`.
-    package func append(_ cid: CID, _ bytes: [UInt8], unlessStrongerIn source: DatasetReader)
-        async throws
-    {
-        guard let stored = try await strongerCopy(of: cid, in: source) else {
-            return try await append(cid, bytes)
-        }
-        guard try isNew(cid) else { return }
-        bytes.withUnsafeBytes { borrow(cid, at: stored, bytes: $0) }
-    }
-
     /// Reads a DAG that the upload does not hold, and appends its blocks.
     package func copy(_ root: CID, from source: DatasetReader) async throws {
         var walk = DAGWalk(
@@ -106,8 +94,9 @@ extension LayerBuilder {
     func flushCopies() async throws {
         let copies = borrowing.copies
         guard !copies.isEmpty else { return }
-        for (location, bytes) in zip(copies, try await reader.shards.blocks(copies)) {
-            try await store(location.cid, Array(bytes.readableBytesView))
+        let contents = try await reader.shards.blocks(copies.map(\.location))
+        for (block, bytes) in zip(copies, contents) {
+            try await store(Array(bytes.readableBytesView), asCopyOf: block)
         }
         borrowing.copies = []
         borrowing.copyByteCount = 0
@@ -121,7 +110,7 @@ extension LayerBuilder {
     {
         let location = block.location
         if limit > 0, try await copyableByteCount(ofShard: location.shard) <= limit {
-            borrowing.copies.append(location)
+            borrowing.copies.append(block)
             borrowing.copyByteCount += location.byteCount
             guard
                 borrowing.copies.count >= Self.batchCount
@@ -152,25 +141,5 @@ extension LayerBuilder {
         }
         borrowing.copyableByteCounts[shard] = byteCount
         return byteCount
-    }
-
-    private func strongerCopy(of cid: CID, in source: DatasetReader) async throws -> IndexedBlock? {
-        let options = writer.plan.options
-        if borrowing.mayWeakenCopies == nil {
-            borrowing.mayWeakenCopies = try await peer.driver.read(.applied) {
-                $0.mayWeakenCopies(writtenWith: options)
-            }
-        }
-        guard borrowing.mayWeakenCopies == true else { return nil }
-        do {
-            guard let stored = try await source.locate([cid])[0] else { return nil }
-            let isStronger = try await peer.driver.read(.applied) {
-                $0.weakensCopy(from: stored.location.shard, writtenWith: options)
-            }
-            return isStronger ? stored : nil
-        } catch  where error.isDamage {
-            // A copy that no index finds protects nothing.
-            return nil
-        }
     }
 }

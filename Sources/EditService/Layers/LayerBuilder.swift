@@ -85,7 +85,8 @@ package final class LayerBuilder: BlockSink {
     }
 
     package var id: UploadID { writer.plan.upload }
-    package var storedByteCount: Int { writer.storedByteCount }
+    /// The bytes of the layer's blocks in its new shards.
+    package var storedByteCount: Int { writer.storedByteCount - borrowing.unlistedByteCount }
     package var isBuffering: Bool { buffer != nil }
 
     /// Opens the upload, unless an earlier call has.
@@ -191,7 +192,7 @@ package final class LayerBuilder: BlockSink {
         if buffer?.byteCount ?? 0 > Payload.memoryByteLimit { try await open() }
     }
 
-    private func record(
+    func record(
         _ cid: CID, in shard: IndexRecorder.Shard, at extent: BlockExtent,
         _ bytes: UnsafeRawBufferPointer?, isOwn: Bool = true
     ) {
@@ -218,6 +219,7 @@ package final class LayerBuilder: BlockSink {
     {
         try await flushCopies()
         try await writer.flush()
+        try await chooseCopies()
         if try await needsIndex(newShardCount: writer.shardCount) {
             let shards = try await writer.seal()
             try await reuse(borrowing.shards)

@@ -56,15 +56,12 @@ extension PinsetState {
     /// What a rewrite is assumed to write at least.
     private static let rewrittenByteCount = 2 * ErasureScheme.smallestShardByteCount
 
-    /// Whether a new shard of an upload may get less protection than stored ones have.
-    package func mayWeakenCopies(writtenWith options: UploadOptions) -> Bool {
-        outlook(of: options).mayWeaken
-    }
-
     /// Whether a block would lose protection if an upload stored it again instead of listing its
     /// shard. The size of the new shard, and therefore its form, is not known yet.
     package func weakensCopy(from cid: CID, writtenWith options: UploadOptions) -> Bool {
-        let outlook = outlook(of: options)
+        let expected = min(options.expectedByteCount ?? 0, options.shardLimitByteCount ?? .max)
+        let outlook = RewriteOutlook(
+            for: options.policy, shardByteCount: max(expected, Self.rewrittenByteCount), in: self)
         guard outlook.mayWeaken, let shard = shards[cid], isReusable(shard, offline: downPeers)
         else { return false }
         let tolerance = ListedFiles(of: shard, in: self).tolerance(.listed)
@@ -82,11 +79,5 @@ extension PinsetState {
         let needsReplicas =
             write.policy.erasure != nil && outlook.weakens(tolerance, isSmall: false)
         return needsReplicas ? .smallShards : .unrestricted
-    }
-
-    private func outlook(of options: UploadOptions) -> RewriteOutlook {
-        let expected = min(options.expectedByteCount ?? 0, options.shardLimitByteCount ?? .max)
-        return RewriteOutlook(
-            for: options.policy, shardByteCount: max(expected, Self.rewrittenByteCount), in: self)
     }
 }
