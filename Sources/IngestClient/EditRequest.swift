@@ -5,6 +5,10 @@ import IngestAPI
 package struct EditRequest: Sendable {
     package var owner: String?
     package var draft: String?
+    /// See `EditParameters.isTemporary`.
+    package var isTemporary = false
+    /// See `EditParameters.draftIdentity`.
+    package var draftIdentity: Int?
     package var isDryRun = false
     /// See `EditParameters.skipsLost`.
     package var skipsLost = false
@@ -83,6 +87,7 @@ package struct EditRequest: Sendable {
     private func commitCurrentDraft(of dataset: String, _ client: ServiceClient) async throws
         -> EditDocument
     {
+        guard draftIdentity == nil else { return try await send(.commit, dataset, client) }
         let address = DatasetAddress(dataset, owner: owner)
         var retries = retries
         var request = self
@@ -108,6 +113,8 @@ package struct EditRequest: Sendable {
         var parameters = EditParameters(operation, name: name)
         parameters.owner = owner
         parameters.draft = draft
+        parameters.isTemporary = isTemporary
+        parameters.draftIdentity = draftIdentity
         parameters.isDryRun = isDryRun
         parameters.skipsLost = skipsLost && operation == .commit
         parameters.isNewVersion = isNewVersion && operation == .commit

@@ -24,6 +24,13 @@ struct CommitCommand: AsyncParsableCommand {
         help: "The draft to commit. Default: s3, the draft of the S3 bucket (api.default-draft).")
     var draft: String?
 
+    @Option(
+        name: .customLong("draft-id"),
+        help: ArgumentHelp(
+            "Fail unless the draft still has this ID, the draft_id of its first write.",
+            valueName: "id"))
+    var draftIdentity: Int?
+
     @Flag(help: "Succeed and print the newest version if there is no draft to commit.")
     var ifPending = false
 
@@ -40,8 +47,15 @@ struct CommitCommand: AsyncParsableCommand {
     @OptionGroup var flags: RequestFlags
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
+    func validate() throws {
+        guard draftIdentity != nil, draft == nil || ifPending else { return }
+        throw ValidationError(
+            "--draft-id requires --draft, and cannot be combined with --if-pending")
+    }
+
     func run() async throws {
         var request = try flags.request(draft: draft)
+        request.draftIdentity = draftIdentity
         (request.skipsLost, request.isNewVersion) = (skipLost, newVersion)
         try await service.withDatasetClient { client in
             do {
@@ -51,7 +65,9 @@ struct CommitCommand: AsyncParsableCommand {
                     Console.shared.warn(
                         "the version lacks \(count.counting("lost change")); repeat those writes")
                 }
-            } catch let error as ClientError where error.errorCode == .draftNotFound {
+            } catch let error as ClientError
+                where error.errorCode == .draftNotFound && draftIdentity == nil
+            {
                 throw CommandOutcome(
                     .refused, "\(error); if another writer may have committed it, use --if-pending")
             }

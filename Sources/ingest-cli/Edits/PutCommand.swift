@@ -41,6 +41,7 @@ struct PutCommand: AsyncParsableCommand {
     @Option(help: "Write to this draft instead of creating a version.")
     var draft: String?
 
+    @OptionGroup var draftFlags: DraftWriteFlags
     @OptionGroup var edit: EditFlags
 
     @Flag(name: .shortAndLong, help: "Print only the summary, not every entry.")
@@ -71,6 +72,7 @@ struct PutCommand: AsyncParsableCommand {
                     : "specify a source and a destination, e.g. put cover.jpg photos/2025/")
         }
         try edit.validate(draft: draft)
+        try draftFlags.validate(draft: draft)
         try sourceFlags.validate(sources, service)
         if sourceFlags.archive != nil, sources.count > 1, !sourceFlags.stdinFromCommand {
             throw ValidationError(
@@ -114,6 +116,9 @@ struct PutCommand: AsyncParsableCommand {
         let own = [QueryItem](nonEmpty: [
             "format": sourceFlags.uploadFormat, "message": edit.message,
             "if-version": edit.ifVersion?.description,
+            "replace": sourceFlags.replace ? "true" : nil,
+            "temporary": draftFlags.temporary ? "true" : nil,
+            "draft-id": draftFlags.identity?.description,
         ])
         return try importFlags.queryItems(defaultProfile: nil) + storageFlags.queryItems() + own
     }

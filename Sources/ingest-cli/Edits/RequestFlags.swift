@@ -37,15 +37,21 @@ struct PathEditFlags: ParsableArguments {
     @Option(help: "Write to this draft instead of creating a version.")
     var draft: String?
 
+    @OptionGroup var draftFlags: DraftWriteFlags
     @OptionGroup var flags: RequestFlags
 
-    func validate() throws { try flags.edit.validate(draft: draft) }
+    func validate() throws {
+        try flags.edit.validate(draft: draft)
+        try draftFlags.validate(draft: draft)
+    }
 
     func run(
         _ service: ServiceOptions,
         _ perform: (EditRequest, ServiceClient) async throws -> (EditDocument, createsDataset: Bool)
     ) async throws {
-        let request = try flags.request(draft: draft)
+        var request = try flags.request(draft: draft)
+        request.isTemporary = draftFlags.temporary
+        request.draftIdentity = draftFlags.identity
         try await service.withDatasetClient { client in
             let (edit, createsDataset) = try await perform(request, client)
             try flags.edit.print(edit, service)
