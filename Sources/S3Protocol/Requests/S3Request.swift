@@ -26,7 +26,7 @@ package struct S3Request: Sendable {
             throw S3Error(.invalidBucketName, "the bucket name is empty")
         }
         operation = try S3Operation(head, hasBucket: !bucket.isEmpty, hasKey: !key.isEmpty)
-        try check()
+        try check(isForm: false)
     }
 
     /// - Parameter head: Has the fields of a form as its headers.
@@ -35,7 +35,7 @@ package struct S3Request: Sendable {
         self.bucket = bucket
         self.key = key
         (operation, isVirtualHosted) = (.postObject, false)
-        try check()
+        try check(isForm: true)
     }
 
     /// The percent-encoded path of a key of this bucket, in the request's style of address.
@@ -75,12 +75,13 @@ package struct S3Request: Sendable {
         return longest.map { String(name.dropLast($0 + 1)) }
     }
 
-    private func check() throws(S3Error) {
+    private func check(isForm: Bool) throws(S3Error) {
         try Self.checkKey(
             byteCount: key.count,
             limit: operation.createsKey ? S3Limits.keyByteCount : S3Limits.pathByteCount)
         try checkParameters()
         try HeaderRules.check(head)
+        try SafeguardRules.check(head, of: operation, isForm: isForm)
         if !operation.isRead, head["range"] != nil || head["content-range"] != nil {
             throw S3Error(.notImplemented, "a write cannot have a range")
         }
