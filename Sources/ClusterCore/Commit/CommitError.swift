@@ -38,6 +38,10 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
         case .unreadable(let shard) where shard.isOnlyOffline:
             "shard \(shard.number) of this upload cannot be read, because the peers that hold it are "
                 + "down; start them, or repeat the upload"
+        case .unreadable(let shard) where shard.temporaryDraft != nil:
+            "the temporary draft '\(shard.temporaryDraft ?? "")' cannot be read, because its disks "
+                + "have failed or its files are corrupt; nothing was committed, so discard it and "
+                + "repeat its writes"
         case .unreadable(let shard):
             "shard \(shard.number) of this upload cannot be read, because its disks have failed or "
                 + "its files are corrupt; nothing was replaced, so send the content again"

@@ -6,6 +6,8 @@ package struct UnreadableShard: Equatable, Sendable {
     package let number: Int
     /// Otherwise disks have failed, and it would stay unreadable if every peer were up.
     package let isOnlyOffline: Bool
+    /// The temporary draft that the upload commits. No retry can send its content again.
+    package var temporaryDraft: String?
 }
 
 extension PinsetState {
@@ -32,7 +34,11 @@ extension PinsetState {
         for (number, shard) in (listed + unlisted).enumerated() {
             guard strength(of: shard, offline: down) == 0 else { continue }
             guard strength(of: shard, offline: failed) > 0 else {
-                return UnreadableShard(number: number, isOnlyOffline: false)
+                let draft = draft(writtenWith: upload.options)
+                let isCommit = upload.options.request?.commitsDraft == true
+                return UnreadableShard(
+                    number: number, isOnlyOffline: false,
+                    temporaryDraft: isCommit && draft?.isTemporary == true ? draft?.id.name : nil)
             }
             offline = offline ?? UnreadableShard(number: number, isOnlyOffline: true)
         }

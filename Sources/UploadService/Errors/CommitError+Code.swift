@@ -8,6 +8,7 @@ extension CommitError: CodedError {
         case .notReserved: .internalError
         case .contentChanged: .contentChanged
         case .quotaExceeded, .removedDataExceeded: .quotaExceeded
+        case .unreadable(let shard) where shard.temporaryDraft != nil: .conflict
         case .unreadable(let shard): shard.isOnlyOffline ? .unavailable : .shardUnreadable
         case .belowRedundancy: .unavailable
         case .expiryPassed, .tooManyShards: .badParameter
