@@ -12,6 +12,8 @@ package struct EditRequest: Sendable {
     package var isDryRun = false
     /// See `EditParameters.skipsLost`.
     package var skipsLost = false
+    /// See `EditParameters.overwrites`.
+    package var overwrites = false
     /// See `EditParameters.isNewVersion`.
     package var isNewVersion = false
     package var profile: ImportProfile?
@@ -117,6 +119,7 @@ package struct EditRequest: Sendable {
         parameters.draftIdentity = draftIdentity
         parameters.isDryRun = isDryRun
         parameters.skipsLost = skipsLost && operation == .commit
+        parameters.overwrites = overwrites && operation == .commit
         parameters.isNewVersion = isNewVersion && operation == .commit
         parameters.profile = profile
         parameters.version = version

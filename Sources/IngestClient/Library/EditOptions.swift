@@ -15,6 +15,9 @@ public struct EditOptions: Sendable {
     public var ifPending = false
     /// Only for `commit`: leave out the writes that are lost together with their paths.
     public var skipsLost = false
+    /// Only for `commit`: replace the paths that have changed since the draft wrote them, instead of
+    /// failing with `commit-conflict`.
+    public var overwrites = false
     /// The profile of a dataset that has no recorded CID options. Others must have this one.
     public var profile: ImportProfile?
     /// Only for `put`: the redundancy of the new data. `nil` uses the dataset's policy.
@@ -32,6 +35,7 @@ public struct EditOptions: Sendable {
         var request = EditRequest(retryDuration: retryDuration, notify: notify)
         request.draft = draft
         request.skipsLost = skipsLost
+        request.overwrites = overwrites
         request.profile = profile
         request.version.message = message ?? ""
         request.version.expectedVersion = ifVersion

@@ -39,6 +39,10 @@ struct CommitCommand: AsyncParsableCommand {
     var skipLost = false
 
     @Flag(
+        help: "Also replace the paths that have changed in the dataset since the draft wrote them.")
+    var overwrite = false
+
+    @Flag(
         help:
             "Make a version even if only S3 attributes have changed, also by an earlier commit."
     )
@@ -57,6 +61,7 @@ struct CommitCommand: AsyncParsableCommand {
         var request = try flags.request(draft: draft)
         request.draftIdentity = draftIdentity
         (request.skipsLost, request.isNewVersion) = (skipLost, newVersion)
+        request.overwrites = overwrite
         try await service.withDatasetClient { client in
             do {
                 let edit = try await request.commit(name, requiresDraft: !ifPending, client)

@@ -42,18 +42,12 @@ struct EditFlags: ParsableArguments {
         if let cid = edit.root ?? edit.entry { try Console.shared.printLine(cid) }
     }
 
-    /// Reports on standard error what an edit does that its summary does not show.
-    static func showNotices(
-        for edit: EditDocument, createsDataset: Bool = false,
-        owner: String?, _ client: ServiceClient
-    ) async {
-        if createsDataset, edit.isDryRun {
-            Console.notify("the dataset '\(edit.dataset)' would be created")
-        } else if createsDataset {
-            Console.notify("'\(edit.dataset)' is a new dataset")
-        } else if edit.draft == nil {
-            await DraftNotice.warnWriter(of: DatasetAddress(edit.dataset, owner: owner), client)
-        }
+    /// A mistyped name would otherwise go unnoticed.
+    static func showCreation(by edit: EditDocument) {
+        Console.notify(
+            edit.isDryRun
+                ? "the dataset '\(edit.dataset)' would be created"
+                : "'\(edit.dataset)' is a new dataset")
     }
 
     static func summary(_ edit: EditDocument, isCommit: Bool) -> String {

@@ -151,8 +151,7 @@ struct PutCommand: AsyncParsableCommand {
                 Console.shared.printError(line)
             }
         }
-        await EditFlags.showNotices(
-            for: result, createsDataset: !put.target.exists, owner: nil, client)
+        if !put.target.exists { EditFlags.showCreation(by: result) }
         return outcome.omissions
     }
 
@@ -168,8 +167,7 @@ struct PutCommand: AsyncParsableCommand {
         var result = EditDocument(
             dataset: plan.dataset, draft: draft, changed: plan.action != .keep)
         result.isDryRun = true
-        await EditFlags.showNotices(
-            for: result, createsDataset: !put.target.exists, owner: nil, client)
+        if !put.target.exists { EditFlags.showCreation(by: result) }
         return omissions
     }
 }

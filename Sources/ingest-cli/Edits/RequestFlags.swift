@@ -55,8 +55,7 @@ struct PathEditFlags: ParsableArguments {
         try await service.withDatasetClient { client in
             let (edit, createsDataset) = try await perform(request, client)
             try flags.edit.print(edit, service)
-            await EditFlags.showNotices(
-                for: edit, createsDataset: createsDataset, owner: request.owner, client)
+            if createsDataset { EditFlags.showCreation(by: edit) }
         }
     }
 }
