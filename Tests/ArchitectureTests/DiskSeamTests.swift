@@ -73,6 +73,10 @@ struct DiskSeamTests {
             "ingestd/Configuration/ConfigurationEdit.swift: guard chmod(staged, permissions) == 0 else {",
             "ingestd/Configuration/FileOwner.swift: guard lchown(path, user, group) == 0 else {",
         ],
+        "modes that each start sets again, and that of a file on standard output": [
+            "PosixIO/PrivateAccess.swift: guard fchmod(STDOUT_FILENO, status.st_mode & S_IRWXU) == 0 else {",
+            "PosixIO/PrivateAccess.swift: guard chmod(path, status.permissions & ~shared) == 0 else {",
+        ],
         "transactions pass the seam": [
             "ReplicatedLog/StateStore.swift: let pool = try DatabasePool(path: path, configuration: configuration)",
             "ReplicatedLog/StateStore.swift: try pool.writeWithoutTransaction { db in",
