@@ -124,7 +124,7 @@ import Testing
     }
 
     @Test func theDefaultBaseIsNeverAnotherOwnersDataset() async throws {
-        try await InProcessAPI.run { api in
+        try await InProcessAPI.run(settings: InProcessAPI.namesByOwner) { api in
             let team = try await Team(api, scopes: "read,ingest")
             let other = try await Team(api).store(one, "name=data")
             #expect(try await team.send(.get, "/bases/data?own=true").status == 404)

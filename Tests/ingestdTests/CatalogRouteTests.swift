@@ -108,7 +108,7 @@ import Testing
     }
 
     @Test func onlyManageMayRemoveOrSetRetention() async throws {
-        try await InProcessAPI.run { api in
+        try await InProcessAPI.run(settings: InProcessAPI.namesByOwner) { api in
             for (scopes, status) in ["ingest": 403, "ingest,manage": 200] {
                 let team = try await Team(api, scopes: scopes)
                 _ = try await team.store([1], "name=d")

@@ -53,7 +53,7 @@ struct CompressionPolicyTests {
     }
 
     @Test func aCIDMeansTheLayoutOfTheCallersOwner() async throws {
-        try await InProcessAPI.run { api in
+        try await InProcessAPI.run(settings: InProcessAPI.namesByOwner) { api in
             let text = try #require(files["text"])
             var tables: [ShardTable] = []
             var root = ""

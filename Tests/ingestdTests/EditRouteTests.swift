@@ -210,7 +210,7 @@ import Testing
     }
 
     @Test func anAdminEditsTheDatasetOfTheSelectedOwner() async throws {
-        try await InProcessAPI.run { api in
+        try await InProcessAPI.run(settings: InProcessAPI.namesByOwner) { api in
             _ = try await Team(api, query: "name=lab&scopes=ingest").store([1], "name=d&target=f")
             try await api.addTree(["f": "1"], "name=d")
             try await api.perform(.post, "/catalog/d/transfer?to=none")

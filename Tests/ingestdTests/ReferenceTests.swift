@@ -21,7 +21,7 @@ import Testing
     }
 
     @Test func releasedRoutesKeepTheirErrorCodes() async throws {
-        try await InProcessAPI.run { api in
+        try await InProcessAPI.run(settings: InProcessAPI.namesByOwner) { api in
             try await api.addVersions("admin", to: "d")
             try await api.addVersions("ingest", to: "d", as: "ingest")
             #expect(try await api.send(.get, "/pins/other").isProblem(.badCID))
@@ -34,7 +34,7 @@ import Testing
     }
 
     @Test func theCallersOwnDatasetWins() async throws {
-        try await InProcessAPI.run { api in
+        try await InProcessAPI.run(settings: InProcessAPI.namesByOwner) { api in
             try await api.addVersions("mine", to: "d")
             try await api.addVersions("theirs", to: "d", as: "ingest")
             #expect(try await api.send(.get, "/ipfs/d/f").text == "mine")

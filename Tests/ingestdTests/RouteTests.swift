@@ -50,7 +50,7 @@ import Testing
     }
 
     @Test func anIngestTokenSeesOnlyItsOwnDatasets() async throws {
-        try await InProcessAPI.run { api in
+        try await InProcessAPI.run(settings: InProcessAPI.namesByOwner) { api in
             let other = try await api.add(["a": "other"], "name=v")
             let own = try await api.add(["a": "own"], "name=v", as: "ingest")
             let listed = try await api.send(.get, "/datasets", as: "ingest").lines(

@@ -33,7 +33,7 @@ import Testing
     }
 
     @Test func eachTokenHasItsOwnIdempotencyKeys() async throws {
-        try await InProcessAPI.run { api in
+        try await InProcessAPI.run(settings: InProcessAPI.namesByOwner) { api in
             let (first, second) = (try await Team(api), try await Team(api))
             let root = try await first.store([1], "name=nightly", key: "key")
             let other = try await second.store([2], "name=nightly", key: "key")

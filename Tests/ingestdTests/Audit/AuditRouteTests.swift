@@ -238,7 +238,7 @@ struct AuditRouteTests {
     }
 
     @Test func aTokenSeesOnlyWhatBelongsToItsOwner() async throws {
-        try await InProcessAPI.run { api in
+        try await InProcessAPI.run(settings: InProcessAPI.namesByOwner) { api in
             let lab = try await Team(api, query: "scopes=read,ingest&name=lab")
             let guest = try await Team(api, query: "scopes=read&name=lab&dataset=public")
             let other = try await Team(api, query: "scopes=read,ingest&name=other")
@@ -256,7 +256,7 @@ struct AuditRouteTests {
     }
 
     @Test func theNewOwnerOfADatasetSeesItsHistory() async throws {
-        try await InProcessAPI.run { api in
+        try await InProcessAPI.run(settings: InProcessAPI.namesByOwner) { api in
             let old = try await Team(api, query: "scopes=read,ingest&name=old")
             let new = try await Team(api, query: "scopes=read,ingest&name=new")
             _ = try await old.add(["f": "1"], "name=d")

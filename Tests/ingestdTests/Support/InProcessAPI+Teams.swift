@@ -11,7 +11,7 @@ import Testing
 
 extension InProcessAPI {
     /// The setting with which each owner has its own dataset names.
-    static let namesByOwner = "cluster:\n  unique-names: false\n"
+    static let namesByOwner = "# ingestd-format: 2\ncluster:\n  unique-names: false\n"
     /// A directory that exists. No import worker runs, so an import of it stays pending.
     static let share = "file://\(URL(filePath: #filePath).deletingLastPathComponent().path)/"
     static let importsShare = "import:\n  sources: \(share)\n"

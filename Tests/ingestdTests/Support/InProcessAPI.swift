@@ -57,7 +57,7 @@ struct InProcessAPI {
     /// The token that has only this scope.
     static func token(_ scope: String) -> String { "token-with-the-scope-\(scope)" }
 
-    /// - Parameter settings: Replaces the contents of `ingestd.yaml`.
+    /// - Parameter settings: Replaces the contents of `ingestd.yaml`, apart from the disks.
     static func run(
         settings: String? = nil, diskCount: Int = 0,
         configure: (inout DaemonConfiguration) -> Void = { _ in },
@@ -70,7 +70,9 @@ struct InProcessAPI {
             for path in disks + [directory] { try? FileManager.default.removeItem(atPath: path) }
         }
         try await InitCommand.parse(["--data", directory] + disks.flatMap { ["--disk", $0] }).run()
-        try settings?.write(toFile: directory + "/ingestd.yaml", atomically: true, encoding: .utf8)
+        let storage = disks.isEmpty ? "" : "storage:\n  disks: \(disks.joined(separator: ","))\n"
+        try settings.map { $0 + storage }?
+            .write(toFile: directory + "/ingestd.yaml", atomically: true, encoding: .utf8)
         let tokens = ["admin", "read", "ingest", "manage", "metrics"].map { "\(token($0)) \($0)" }
         try (tokens + ["\(token("import")) import source=s3://bucket/"]).joined(separator: "\n")
             .write(toFile: directory + "/tokens", atomically: true, encoding: .utf8)
