@@ -94,6 +94,19 @@ package enum FileClock {
     /// No later change of a local file gets an earlier time. `now` is ahead by up to one tick.
     static var lastTick: timespec { read(CLOCK_REALTIME_COARSE) }
 
+    /// A time that separates the earlier changes of local files from the later ones. It blocks for
+    /// a few milliseconds.
+    static func waitForTick() -> timespec {
+        let start = now
+        // The limit is for a clock that is set back meanwhile.
+        for _ in 0..<100 {
+            let tick = lastTick
+            if (tick.tv_sec, tick.tv_nsec) > (start.tv_sec, start.tv_nsec) { return tick }
+            usleep(1000)
+        }
+        return lastTick
+    }
+
     private static func read(_ clock: clockid_t) -> timespec {
         var time = timespec()
         clock_gettime(clock, &time)

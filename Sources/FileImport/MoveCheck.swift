@@ -69,7 +69,7 @@ final class MoveCheck {
     }
 
     private func makeSecondListings() -> [(tree: AddInput.Tree, listing: TreeListing)] {
-        let now = FileClock.lastTick
+        let now = FileClock.waitForTick()
         return input.trees.map { tree in
             let listing = TreeListing(tree, of: input, since: now) { [unowned self] path, status in
                 // The times of a share whose clock is ahead make unchanged directories look new.

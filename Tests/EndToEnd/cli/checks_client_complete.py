@@ -8,7 +8,7 @@ import time
 from catalog import mark
 from cli.checks_client_versions import MIB, write_tree
 from cli.checks_resume_client import CountingProxy
-from client import DONE, LOCAL, PARTIAL, VERIFICATION_FAILED, Client
+from client import DONE, LOCAL, PARTIAL, REFUSED, VERIFICATION_FAILED, Client
 from daemon import eventually, expect
 from forms import random_bytes
 from trees import read_tree
@@ -39,7 +39,8 @@ def the_paths_of_a_named_add_are_one_version(bench):
         client = Client(bench, daemon.api)
         root = client.add('--name', 'set', *sorted(source.iterdir()))
         expect(read_tree(daemon.api, root) == files, 'the version lacks a path')
-        client.run('add', '--name', 'set', source / 'a/f', source / 'b/f', status=LOCAL)
+        # The client or the daemon may be the first to find the repeated name.
+        client.run('add', '--name', 'set', source / 'a/f', source / 'b/f', status=(LOCAL, REFUSED))
         error = client.run('add', '--name', 'set', '--format', 'tar', source / 'a/f', source / 'c', status=LOCAL)[1]
         expect('put --draft' in error, 'two archives get %s', error)
         versions = [line['pin']['root'] for line in daemon.api.get_lines('/catalog/set/versions')]
