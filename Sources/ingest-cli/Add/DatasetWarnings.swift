@@ -22,19 +22,11 @@ struct DatasetWarnings {
         }
     }
 
-    /// Describes a version that has lost all files or all content.
+    /// Describes a version whose files have lost all content.
     static func message(for version: CatalogVersion, after previous: CatalogVersion) -> String? {
-        if hasFiles(previous), !hasFiles(version) {
-            return "\(version.reference) has no files, unlike \(previous.reference); check that "
-                + "the source is mounted"
-        }
-        guard previous.pin.logicalBytes > 0, version.pin.logicalBytes == 0 else { return nil }
+        guard previous.pin.logicalBytes > 0, version.pin.logicalBytes == 0, version.pin.files != 0
+        else { return nil }
         return "\(version.reference) has only empty files, unlike \(previous.reference); check "
             + "the program that writes them"
-    }
-
-    /// The files of a CAR may not have been counted.
-    private static func hasFiles(_ version: CatalogVersion) -> Bool {
-        (version.pin.files ?? version.pin.logicalBytes) > 0
     }
 }

@@ -64,8 +64,11 @@ def versions_are_numbered_tagged_and_retained(bench):
         summary = client.run('add', '--name', 'data', '--if-version', 1, tree)[1]
         expect('1 unchanged, 1 removed' in summary and 'warning' not in summary, 'wrong summary: %s', summary)
         client.add('--name', 'data', write(tree, {'c': b'c'}))
-        warnings = client.run('add', '--name', 'data', '--chunker', 'buzhash', write(tree / 'empty', {}))[1]
-        expect('data@4 has no files' in warnings and 'CID options' in warnings, 'missing warnings: %s', warnings)
+        empty = ['add', '--name', 'data', '--chunker', 'buzhash', write(tree / 'empty', {})]
+        error = client.run(*empty, status=REFUSED)[1]
+        expect('no files and would replace data@3' in error, 'the refusal is %s', error)
+        warnings = client.run(*empty, '--replace')[1]
+        expect('CID options' in warnings, 'missing warning: %s', warnings)
 
         client.run('dataset', 'tag', 'data@1', 'paper')
         client.run('dataset', 'rm', 'data@paper', status=REFUSED)

@@ -27,8 +27,11 @@ def empty_standard_input_is_reported_or_refused(bench):
                 expect('warning' not in client.run(*words, '--fail-if-empty', stdin=rows)[1], 'a needless warning')
             for resume in 'auto', 'never':
                 expect_notice(client, 'is empty', *words, '--fail-if-empty', '--resume', resume, status=LOCAL)
+                expect_notice(client, '--replace', *words, '--resume', resume, status=REFUSED)
+            expect_notice(client, '--replace', *words, '--if-version', 1, status=REFUSED)
             expect(numbers(client, name) == [1], 'the refused input became a version')
-            expect_notice(client, 'warning: standard input was empty', *words)
+            expect(not daemon.api.get_lines('/uploads'), 'a refused upload stays open')
+            expect_notice(client, 'warning: standard input was empty', *words, '--replace')
             expect(numbers(client, name) == [2, 1], 'the empty file was not stored')
 
 

@@ -221,19 +221,17 @@ def versions_are_listed_compared_and_pruned(bench):
         client.run('verify', first)
 
 
-def a_single_file_warns_before_it_replaces_a_directory_and_is_rolled_back(bench):
+def a_single_file_replaces_a_directory_on_request_and_is_rolled_back(bench):
     tree = write_tree(bench.directory / 'tree', {'a': b'a', 'b': b'b'})
     with bench.daemon() as daemon:
         client = Client(bench, daemon.api)
-
-        def warns(*arguments):
-            return 'replaces the directory' in client.run('add', '--name', 'data', *arguments)[1]
-
         first = client.add('--name', 'data', tree)
-        expect(not warns(tree) and not warns('--dry-run', '-w', tree / 'a'), 'a directory is taken for a file')
-        error = client.run('add', '--name', 'data', tree / 'a')[1]
-        expect('data@1 and its 2 files' in error and 'dataset rollback data@1' in error, 'the warning is %r', error)
-        expect(not warns(tree / 'b'), 'a file that replaces a file is reported')
+        client.run('add', '--name', 'data', '--dry-run', '-w', tree / 'a')
+        for flags in [], ['--dry-run']:
+            error = client.run('add', '--name', 'data', *flags, tree / 'a', status=REFUSED)[1]
+            expect('the directory data@1' in error and '--replace' in error, 'the refusal is %r', error)
+        client.add('--name', 'data', '--replace', tree / 'a')
+        client.add('--name', 'data', tree / 'b')
 
         client.run('dataset', 'rollback', 'data', status=LOCAL)
         client.run('dataset', 'rollback', 'data@9', status=REFUSED)
@@ -259,4 +257,4 @@ CHECKS = [
     a_version_sends_and_stores_only_its_new_blocks, an_insertion_with_buzhash_sends_only_the_nearby_blocks,
     the_hash_cache_saves_reads_and_hides_no_change, an_interrupted_version_resumes_although_its_base_is_removed,
     a_base_is_checked_before_data_is_sent, versions_are_listed_compared_and_pruned,
-    a_single_file_warns_before_it_replaces_a_directory_and_is_rolled_back, the_examples_on_versions_and_downloads_run]
+    a_single_file_replaces_a_directory_on_request_and_is_rolled_back, the_examples_on_versions_and_downloads_run]

@@ -177,7 +177,7 @@ def quotas_count_stored_bytes(bench):
         expect(refusal and 'quota' in refusal['message'], 'plain text fits: %s', refusal)
         upload(api, files, name='set', compress='true')
         set_compression(api, 'set', False, status=refusal['code'])
-        error = add(api, [Entry('small', b'x')], name='set', compress='false').error
+        error = add(api, [Entry('small', b'x')], name='set', compress='false', replace='true').error
         expect(error and 'quota' in error['message'], 'an add turns compression off beyond the quota: %s', error)
         # Each fits without compression, but not both.
         api = new_owner(daemon, 'halves', quota=3 * MIB)
