@@ -35,12 +35,12 @@ extension DiskOwner {
         // A failed disk has no label to read, and keeps its record.
         let labels = paths.compactMap { path in (try? checkDisk(at: path)).map { (path, $0) } }
         let holderPaths = labels.map(\.0) + (configuration.storesShards ? [dataDirectory] : [])
-        let pools = try holderPaths.map { try StoragePool(holding: $0) }
+        let sources = try holderPaths.compactMap { try SpaceSource(of: $0) }
         func capacity(of holder: PeerID, at path: String) throws -> Int {
-            let pool = try StoragePool(holding: path)
+            let holderCount = try SpaceSource(of: path)?.holderCount(among: sources) ?? 1
             let free =
                 try FileSystem.loadSpace(path).freeByteCount - configuration.headroomByteCount
-            let share = max(0, free) / max(1, pools.count { $0 == pool })
+            let share = max(0, free) / max(1, holderCount)
             let used = state.peer(holder)?.usedByteCount ?? 0
             return min(configuration.capacityByteCount ?? .max, used + share)
         }
