@@ -3,8 +3,11 @@ package struct AuditPageDocument: Equatable, Sendable, Codable {
     package var entries: [AuditEntryDocument]
     /// The value of `after` for the next page; absent if no entry follows.
     package var next: String?
+    /// Present if the token is not an admin's, so that it sees only the entries of its owner.
+    package var restricted: Bool?
 
-    package init(entries: [AuditEntryDocument], next: String?) {
+    package init(entries: [AuditEntryDocument], next: String?, isRestricted: Bool = false) {
+        restricted = isRestricted ? true : nil
         self.entries = entries
         self.next = next
     }

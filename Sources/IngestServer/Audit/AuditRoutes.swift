@@ -26,7 +26,8 @@ struct AuditRoutes: Sendable {
         }
         let page = try await driver.auditEntries(query)
         return AuditPageDocument(
-            entries: page.entries.map(AuditEntryDocument.init), next: page.next?.description)
+            entries: page.entries.map(AuditEntryDocument.init), next: page.next?.description,
+            isRestricted: call.token?.isAdmin == false)
     }
 
     static func query(_ parameters: AuditParameters, for token: TokenRecord?, in state: PinsetState)

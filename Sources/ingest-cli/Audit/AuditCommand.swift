@@ -53,6 +53,11 @@ struct AuditCommand: AsyncParsableCommand {
                     continue
                 }
                 retries.noteProgress()
+                if page.restricted == true {
+                    Console.shared.warnOnce(
+                        "entries that are not about this token's owner and datasets are hidden; "
+                            + "an admin token sees all")
+                }
                 try show(page.entries, in: &table)
                 last = page.entries.last?.id ?? last
                 if page.next != nil { continue }
