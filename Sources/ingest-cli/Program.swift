@@ -39,7 +39,7 @@ enum Program {
 
     private static func run(_ arguments: [String]) async -> Int32 {
         do {
-            var command = try IngestCommand.parseAsRoot(arguments)
+            var command = try IngestCommand.parseNamingUnknownOptions(arguments)
             if arguments.contains(where: { $0.utf8.contains(0) }) {
                 try RawArgument.rejectInvalidText(in: command)
             }

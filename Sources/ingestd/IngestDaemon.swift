@@ -27,7 +27,7 @@ struct IngestDaemon: AsyncParsableCommand {
     static func main() async {
         PrivateAccess.restrictNewFiles()
         do {
-            var command = try parseAsRoot()
+            var command = try parseNamingUnknownOptions(Array(CommandLine.arguments.dropFirst()))
             try MissingAlgorithms.check()
             if var asynchronous = command as? any AsyncParsableCommand {
                 try await asynchronous.run()
@@ -41,6 +41,18 @@ struct IngestDaemon: AsyncParsableCommand {
             if message == Version.text, let warning = BuildKind.warning {
                 FileHandle.standardError.write(Data("warning: \(warning)\n".utf8))
             }
+        }
+    }
+
+    /// Like `parseAsRoot`, but a mistyped option is reported in place of what follows from it.
+    static func parseNamingUnknownOptions(_ arguments: [String]) throws -> any ParsableCommand {
+        do {
+            return try parseAsRoot(arguments)
+        } catch {
+            guard exitCode(for: error) != .success,
+                let message = UnknownOption.message(for: arguments, description: _dumpHelp())
+            else { throw error }
+            throw ValidationError(message)
         }
     }
 

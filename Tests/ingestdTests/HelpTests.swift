@@ -1,3 +1,4 @@
+import ArgumentParser
 import Testing
 
 @testable import ingestd
@@ -15,6 +16,14 @@ struct HelpTests {
         let help = IngestDaemon.help(from: IngestDaemon.helpMessage(for: RecoverCommand.self))
         #expect(help.contains("  --data ") && help.contains("  --from-disks "))
         #expect(!help.contains("--tls-key") && help.contains("ingestd run --help"))
+    }
+
+    @Test(arguments: [("recover --from-disk", "--from-disks"), ("--capacty 1G", "--capacity")])
+    func aMistypedOptionIsNamed(line: String, suggestion: String) {
+        let error = #expect(throws: ValidationError.self) {
+            try IngestDaemon.parseNamingUnknownOptions(line.split(separator: " ").map(String.init))
+        }
+        #expect(error?.message.hasSuffix("did you mean '\(suggestion)'?") == true)
     }
 
     @Test(arguments: ["--host", "--host-tag"])
