@@ -54,8 +54,8 @@ enum DiskError: Error, CustomStringConvertible {
                 + "lost, run ingestd init --adopt with --disk for each of its disks; to discard its "
                 + "data, empty the disk"
         case .otherCluster(let path, let label):
-            "\(path) is a disk of another cluster (\(label.cluster)); to discard its data, empty "
-                + "the disk"
+            "\(path) is a disk of another cluster (\(label.cluster)); if that cluster is lost, follow "
+                + "\"Recover in place\" in the manual; to discard its data, empty the disk"
         case .otherOwner(let path, let owner):
             "\(path) is a disk of peer \(owner); to move it here, run: ingestd disks add \(path)"
         case .missing(let path):

@@ -54,6 +54,7 @@ extension InitCommand {
             {
             case .create: return (secret, ClusterFile(), [:])
             case .join(let address):
+                if let member = members[address] { try secret.checkS3Keys(against: member) }
                 return (
                     members[address].map(secret.named) ?? secret, ClusterFile(joins: address),
                     members[address].map { defaults(from: $0) } ?? [:]

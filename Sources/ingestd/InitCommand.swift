@@ -60,7 +60,7 @@ struct InitCommand: AsyncParsableCommand {
         help: """
             Replace a lost data directory: take over the disks with their data and default \
             redundancy. With --join, the new peer takes the place of their former one. Otherwise, run \
-            `ingestd recover` next.
+            `ingestd recover` next. With --cluster, the secret can be a new one.
             """)
     var adopt = false
 
@@ -86,8 +86,11 @@ struct InitCommand: AsyncParsableCommand {
     func validate() throws {
         // Some of the disks may be lost.
         let isStandalone = !cluster && join == nil && !adopt
-        guard !adopt || !disks.isEmpty && (!cluster || secretFile != nil) else {
-            throw ValidationError("--adopt requires --disk and, with --cluster, --secret-file")
+        guard !adopt || !disks.isEmpty else { throw ValidationError("--adopt requires --disk") }
+        guard !adopt || !cluster || secretFile != nil else {
+            throw ValidationError(
+                "--adopt --cluster requires --secret-file, with the same secret on every server. If "
+                    + "it is lost, create a new one: (umask 077; ingestd secret > cluster.secret)")
         }
         if let erasure {
             let code: ErasureParameters
@@ -133,7 +136,18 @@ struct InitCommand: AsyncParsableCommand {
 
     func run() async throws {
         if cluster, !adopt, try isInitialized { return try await convert() }
-        try await create(cluster || join != nil ? try await readMembership() : nil)
+        guard cluster || join != nil else { return try await create(nil) }
+        var membership = try await readMembership()
+        var replacesSecret = false
+        if adopt, cluster, let secretFile {
+            replacesSecret = try membership.secret.adopt(disks: disks, from: secretFile)
+        }
+        try await create(membership)
+        if replacesSecret {
+            print(
+                "note: these disks were last used with another secret. Use this one on every "
+                    + "server, and give the clients the new api-ca.crt and new S3 keys")
+        }
     }
 
     /// - Parameter daemonValues: With `ingestd --init`, the settings of the daemon that starts next.
@@ -259,9 +273,6 @@ extension InitCommand {
     func printSecret(_ secret: ClusterKeyring) {
         let path = ClusterConfiguration.secretFile(in: data.directory)
         print("cluster \(secret.fingerprint), secret in \(path)")
-        if secretFile == nil {
-            print("keep a copy of the secret elsewhere: with it, the disks can be recovered")
-        }
     }
 
     func printClientSettings(_ credentials: APICredentials) {
@@ -336,7 +347,6 @@ extension InitCommand {
     private func readMembership() async throws -> Membership {
         var secret =
             try secretFile.map { try ClusterKeyring.load(from: $0) } ?? ClusterKeyring(.random())
-        if adopt, join == nil { secret = try secret.named(byDisks: disks) }
         var file = ClusterFile(joins: join)
         var defaults: [String: String] = [:]
         if let join {
@@ -347,6 +357,7 @@ extension InitCommand {
                 .clusterInfo(at: join)
             secret = secret.named(by: info)
             try info.check(cluster: secret.fingerprint, now: .wallClock())
+            try secret.checkS3Keys(against: info)
             try await EtcdCompatibility.checkJoin(
                 endpoints: info.endpoints, credentials: credentials,
                 log: Logger.daemon(.warning, isJSON: false))

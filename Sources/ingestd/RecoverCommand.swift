@@ -149,6 +149,7 @@ struct RecoverCommand: AsyncParsableCommand {
             }
             let info = try await cluster.peers.clusterInfo(at: join)
             try info.check(cluster: cluster.settings.secret.fingerprint, now: .wallClock())
+            try cluster.settings.secret.checkS3Keys(against: info)
             try await EtcdCompatibility.checkJoin(
                 endpoints: info.endpoints, credentials: cluster.credentials, log: log)
             try inheritDefaults(from: info, configuration, values)

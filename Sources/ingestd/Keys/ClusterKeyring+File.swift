@@ -1,8 +1,10 @@
 import ClusterCore
+import EtcdSupervisor
 import IngestAPI
 import PeerRuntime
 import PeerTransport
 import PosixIO
+import Recovery
 import ShardStorage
 
 extension ClusterKeyring {
@@ -24,16 +26,28 @@ extension ClusterKeyring {
         return named
     }
 
-    /// The same for disks whose server has recorded that it trusts the secret.
-    func named(byDisks paths: [String]) throws -> ClusterKeyring {
-        var named = self
-        for path in paths where fingerprint == current.fingerprint {
-            guard let label = try DiskLabel.load(from: path),
-                try ServerSettings.load(from: [path])?.secrets?.contains(fingerprint) == true
-            else { continue }
-            named.fingerprint = label.cluster
+    /// Takes the name of the cluster from the disks that a server adopts.
+    ///
+    /// - Parameter file: The path from which the keyring was loaded.
+    /// - Returns: Whether the disks were last used with another secret.
+    mutating func adopt(disks paths: [String], from file: String) throws -> Bool {
+        var disks: [ClusterAdoption.Disk] = []
+        for path in paths {
+            // The plan of the additions refuses a disk that is not a cluster's, and says why.
+            guard let label = try DiskLabel.load(from: path), !label.isStandalone else { continue }
+            let secrets = try ServerSettings.load(from: [path])?.secrets
+            disks.append(.init(path: path, cluster: label.cluster, secrets: secrets))
         }
-        return named
+        guard !disks.isEmpty else { return false }
+        // A new secret is a single line, outside any data directory or backup.
+        let isInUse =
+            try self != ClusterKeyring(current)
+            || FileSystem.loadStatus(FileSystem.directory(of: file) + "/" + ClusterFile.name) != nil
+                && file.hasSuffix("cluster.secret")
+        let adoption = try ClusterAdoption(
+            of: disks, secret: current.fingerprint, secretOwner: isInUse ? fingerprint : nil)
+        fingerprint = adoption.cluster
+        return adoption.replacesSecret
     }
 }
 

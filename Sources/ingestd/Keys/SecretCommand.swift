@@ -155,7 +155,6 @@ private struct SecretRotation {
         case .previous:
             print("before `secret drop`, give every S3 client new keys: ingest-cli s3 credentials")
         case nil:
-            print("keep a copy of \(path) elsewhere: with it, the disks can be recovered")
             guard let authorityPath else { return }
             print("give every client \(authorityPath) again, so that it trusts only the CA in use")
         }

@@ -44,6 +44,7 @@ extension OracleCluster {
 
     /// The steps of `LocalDisk`.
     private mutating func open(_ index: Int) throws {
+        try checkLabel(of: index)
         let disk = disks[index]
         try require(attachment(of: disk))
         try require(.disk(.setFault(disk.id, by: directory.id, nil)))
@@ -98,7 +99,7 @@ extension OracleCluster {
             }
             try continueOlder(moments[moment].state, isBackup: false)
         } else {
-            if chance(70) { directory = try OracleHolder(number: 0) }
+            if chance(70) { try replaceDataDirectory() }
             let backup = chance(40) ? pick(backups) : nil
             trace.append(
                 "recover in place from \(seen) and \(backup?.appliedIndex ?? .beforeFirst)")
@@ -110,7 +111,7 @@ extension OracleCluster {
 
     mutating func recoverFromAllDisks() throws {
         for index in disks.indices { disks[index].isOnline = true }
-        if chance(70) { directory = try OracleHolder(number: 0) }
+        if chance(70) { try replaceDataDirectory() }
         trace.append("recover in place from all disks")
         try recoverInPlace(backup: chance(30) ? pick(backups) : nil)
     }

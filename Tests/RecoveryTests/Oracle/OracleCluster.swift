@@ -17,6 +17,7 @@ struct OracleFailure: Error, CustomStringConvertible {
 /// any I/O. A seed decides every step.
 struct OracleCluster {
     static let day: UInt64 = 86_400_000
+    static let firstSecret = "secret 0"
 
     /// Adds name no redundancy. Before cluster version 10, that gives them one replica.
     let usesDefaults: Bool
@@ -25,6 +26,8 @@ struct OracleCluster {
     var now = LogTime(millisecondsSinceEpoch: 1_800_000_000_000)
     var directory: OracleHolder
     var disks: [OracleHolder]
+    /// The file `cluster.secret` in the data directory.
+    var keyring = (cluster: firstSecret, secret: firstSecret)
     var model = OracleModel()
     var trace: [String] = []
 

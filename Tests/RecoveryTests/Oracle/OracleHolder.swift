@@ -16,6 +16,10 @@ struct OracleHolder {
     /// The file `facts/epoch`.
     var epoch = 0
     var isOnline = true
+    /// The cluster in its label. That is the fingerprint of the first secret.
+    let cluster = OracleCluster.firstSecret
+    /// `ServerSettings.secrets` as of the last time that it was opened.
+    var secrets: [String]?
 
     init(number: Int) throws {
         id = try PeerID(publicKey: [UInt8](repeating: UInt8(number), count: 32))
