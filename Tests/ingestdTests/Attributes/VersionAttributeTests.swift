@@ -79,7 +79,7 @@ struct VersionAttributeTests {
             try await api.edit("/edits/copy?name=other&from=data/d&to=copy" + draft)
             try await api.edit("/edits/move?name=data&from=d&to=moved" + draft)
             for name in draft.isEmpty ? [] : ["data", "other"] {
-                try await api.edit("/drafts/commit?name=\(name)")
+                try await api.edit("/drafts/commit?name=\(name)" + draft)
             }
             for prefix in ["other/copy/", "data/moved/"] {
                 let notes = try await api.notes(prefix, prefix + "a", prefix + "e/b")
