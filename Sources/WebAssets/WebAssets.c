@@ -59,6 +59,9 @@ static const struct {
     {"WebUI/drafts.js", TEXT{
 #embed "WebUI/drafts.js" suffix(, 0)
     }},
+    {"WebUI/editing/body.js", TEXT{
+#embed "WebUI/editing/body.js" suffix(, 0)
+    }},
     {"WebUI/editing/destination.js", TEXT{
 #embed "WebUI/editing/destination.js" suffix(, 0)
     }},

@@ -21,7 +21,20 @@ export const actionButton = (key, text, action, label) =>
 export const undoText = ({ latest, policy }) =>
   `You can roll back to version ${latest.version}${policy.retention ? " until the retention rules remove it" : ""}.`;
 
-export const send = (method, path, entry, query) => get(path, { owner: datasetFields(entry).owner, ...query }, { method });
+/** Changes the dataset that the page shows. Requests name it, and after a rename the name can mean another one. */
+export async function send(method, path, entry, query, headers) {
+  const { owner } = datasetFields(entry);
+  const current = await get(catalogPath(entry.name), { owner });
+  if (current.id !== entry.id || current.created !== entry.created) {
+    throw new Error(`${entry.name} was renamed, removed or restored meanwhile, so nothing was changed. Cancel, and look at it again.`);
+  }
+  return get(path, { owner, ...query }, { method, headers });
+}
+
+/** For `catch`: explains a false condition in terms of the dialog. */
+export const ifOutdated = (message) => (error) => {
+  throw error.isFalseCondition ? new Error(message) : error;
+};
 
 export const commitButton = (entry, draft) => actionButton(`commit ${draft.name}`, "Commit", () => ({
   title: `Commit the draft ${draft.name}`,
@@ -29,20 +42,40 @@ export const commitButton = (entry, draft) => actionButton(`commit ${draft.name}
   fields: field("Message", "message", { maxlength: 1000 }),
   button: "Commit",
   async perform({ message }) {
-    const query = { name: entry.name, draft: draft.name, message: message.trim() };
-    const { version, warning } = await send("POST", "/drafts/commit", entry, query);
-    navigate(address({ ...datasetFields(entry), version }));
-    return warning;
+    // The daemon compares the draft with this version or a later one.
+    const { latest } = await get(catalogPath(entry.name), { owner: datasetFields(entry).owner });
+    const query = { message: message.trim() };
+    return commit(entry, draft, query).catch((error) => {
+      if (error.code !== "commit-conflict") throw error;
+      return overwriting(entry, draft, error, { ...query, "if-version": latest?.version ?? 0 });
+    });
   },
 }));
 
+const overwriting = (entry, draft, conflict, query) => ({
+  title: `The draft ${draft.name} has conflicts`,
+  text: conflict.message,
+  // The second click of a double click must not confirm this.
+  fields: field("Overwrite the newer changes", "overwrite", { type: "checkbox", required: true }),
+  button: "Overwrite", isRisky: true,
+  perform: () => commit(entry, draft, { ...query, overwrite: true })
+    .catch(ifOutdated(`${entry.name} has changed again, so nothing was committed. Cancel, and commit again to see the conflicts.`)),
+});
+
+async function commit(entry, draft, query) {
+  const { version, warning } =
+    await send("POST", "/drafts/commit", entry, { name: entry.name, draft: draft.name, ...query }, { "If-Match": `"${draft.id}"` });
+  navigate(address({ ...datasetFields(entry), version }));
+  return warning;
+}
+
 export const discardButton = (entry, draft) => actionButton(`discard ${draft.name}`, "Discard", () => ({
   title: `Discard the draft ${draft.name}`,
-  text: `This deletes ${counted(draft.changes, "uncommitted change")} (${bytes(draft.bytes)}) to ${entry.name}, `
-    + "and any that are written meanwhile. It cannot be undone.",
+  text: `This deletes ${counted(draft.changes, "uncommitted change")} (${bytes(draft.bytes)}) to ${entry.name}. It cannot be undone.`,
   button: "Discard", isRisky: true,
   async perform() {
-    await send("DELETE", "/drafts", entry, { name: entry.name, draft: draft.name });
+    await send("DELETE", "/drafts", entry, { name: entry.name, draft: draft.name }, { "If-Match": draft.etag })
+      .catch(ifOutdated("The draft has new changes, so nothing was discarded. Cancel, and look at it again."));
   },
 }));
 
@@ -85,13 +118,14 @@ export const rollbackButton = (entry, { version, pin }) => actionButton(`rollbac
   text: [
     `The next version has the files of version ${version} (${contents(pin)}) instead of those of version `
       + `${entry.latest.version} (${contents(entry.latest.pin)}). ${undoText(entry)}`,
-    entry.drafts && " Uncommitted drafts stay, and override it when they are committed.",
+    entry.drafts && " Uncommitted drafts stay.",
     pin.health === "unavailable" && make("strong", { class: "alarm" }, ` Some data of version ${version} cannot be read now.`),
   ],
   button: "Roll back",
   async perform() {
     const query = { root: pin.root, rollback: version, "if-version": entry.latest.version, message: `Roll back to version ${version}` };
-    await send("POST", catalogPath(entry.name, "versions"), entry, query);
+    await send("POST", catalogPath(entry.name, "versions"), entry, query)
+      .catch(ifOutdated(`Version ${entry.latest.version} is no longer the newest, so nothing was changed. Cancel, and look at it again.`));
     navigate(address({ ...datasetFields(entry), tab: view.tab === "versions" ? "versions" : "" }));
   },
 }), `Roll back to version ${version}`);

@@ -18,6 +18,11 @@ export class APIError extends Error {
   get needsToken() {
     return this.status === 401 || (this.status === 403 && hasToken());
   }
+
+  /** What the page showed is outdated, and the request has changed nothing. */
+  get isFalseCondition() {
+    return ["precondition-failed", "version-conflict"].includes(this.code);
+  }
 }
 
 function problemIn(body) {

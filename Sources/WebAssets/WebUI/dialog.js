@@ -8,7 +8,8 @@ export const field = (label, name, attributes) =>
   make("label", {}, label, make("input", { name, autocomplete: "off", ...attributes }));
 
 /**
- * @param action.perform Receives the values of the fields by name. It can return a warning, which keeps the dialog open.
+ * @param action.perform Receives the values of the fields by name. It can return a warning, which keeps the dialog open,
+ *   or another action to confirm.
  * @param action.isRisky The action removes something or cannot be undone, so its button is red and does not get the focus.
  */
 export function confirmAction({ title, text, fields = [], button, isRisky = false, ...action }) {
@@ -29,10 +30,13 @@ element("action-form").addEventListener("submit", async (event) => {
   element("action-controls").disabled = true;
   fill("action-status", "Working…");
   try {
-    const warning = await perform(values);
-    if (warning) {
+    const outcome = await perform(values);
+    element("action-controls").disabled = false;
+    if (outcome?.perform) {
+      confirmAction(outcome);
+    } else if (outcome) {
       fill("action-body");
-      fill("action-status", "Done. ", make("strong", { class: "alarm" }, `Warning: ${warning}.`));
+      fill("action-status", "Done. ", make("strong", { class: "alarm" }, `Warning: ${outcome}.`));
       fill("action-cancel", "Close");
       element("action-confirm").hidden = true;
     } else {

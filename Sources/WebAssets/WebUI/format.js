@@ -47,6 +47,23 @@ export const joinPath = (...parts) => parts.filter(Boolean).join("/");
 export const encodePath = (text) => text.split("/").map(encodeURIComponent).join("/");
 /** Unlike decodeURIComponent, this replaces invalid UTF-8 instead of throwing. */
 export const decodePath = (encoded) => new URLSearchParams(`name=${encoded}`).get("name");
+/** Null if the path is not UTF-8, because an edit cannot name it. */
+export function exactPath(encoded) {
+  try {
+    return decodeURIComponent(encoded);
+  } catch {
+    return null;
+  }
+}
+
+/** A text field drops line breaks, so it shows them as symbols. */
+export const toFieldText = (text) => text.replaceAll("\n", "␊").replaceAll("\r", "␍");
+
+/** @param original What `toFieldText` has put into the field. */
+export function fromFieldText(text, original) {
+  if (text === toFieldText(original)) return original;
+  return /[\n\r]/.test(original) ? text.replaceAll("␊", "\n").replaceAll("␍", "\r") : text;
+}
 
 export const pinName = (pin) => pin.name || short(pin.root);
 export const peerName = (peers, id) => peers.find((peer) => peer.id === id)?.peername || short(id);

@@ -31,11 +31,13 @@ const ifFound = (request) => request.catch((error) => {
 
 /**
  * Returns `{dataset, query, effect, warning}`. `dataset` is the existing catalog entry. Without `query`, the files cannot be added.
+ * The conditions in `query` make the upload fail if it would no longer do what `effect` and `warning` say.
  *
  * @param place.isOpen The page shows the dataset, which `owner` may select.
+ * @param place.isExact False if the page's folder was decoded with replacement characters.
  * @throws If the token may not write to a dataset of that name.
  */
-export async function planAddition(entries, { name, owner, folder, isOpen }) {
+export async function planAddition(entries, { name, owner, folder, isOpen, isExact = true }) {
   if (name === "") return { query: asRoot(entries), effect: "Without a name, the files are stored as a pin, which only its CID identifies." };
   if (isDotSegment(name)) throw new Error(`"${name}" cannot be the name of a dataset.`);
   let dataset;
@@ -46,6 +48,9 @@ export async function planAddition(entries, { name, owner, folder, isOpen }) {
     if (error.code !== "upgrade-required") throw error;
     return { query: { name, ...asRoot(entries) }, effect: `Stores the files as a new pin named ${name}.` };
   }
+  if (isOpen && !dataset) throw new Error(`There is no dataset ${name}. It may have been renamed or removed.`);
+  // A query can name only a path that is UTF-8.
+  if (folder.includes("\uFFFD") && !isExact) throw new Error("The name of this folder is not valid UTF-8. Enter another folder.");
   const parts = folder.split("/").filter((part) => part && part !== ".");
   // A folder stands for the dataset if it creates it, or has its name.
   const isTop = parts.length === 0 && isOneFolder(entries) && !isOpen && (!dataset || topNames(entries)[0] === name);
@@ -53,7 +58,7 @@ export async function planAddition(entries, { name, owner, folder, isOpen }) {
   // Below a final slash, each item keeps its name.
   const query = { name, target: isTop ? "." : `${parts.join("/")}/` };
   const content = `${isTop ? "the contents of " : ""}${listed(topNames(entries))}`;
-  if (!dataset) return { query: { ...query, profile: PROFILE }, effect: `Creates the dataset ${name} with ${content}.` };
+  if (!dataset) return { query: { ...query, profile: PROFILE, "if-version": 0 }, effect: `Creates the dataset ${name} with ${content}.` };
 
   const lookUp = async (...path) => (await get("/edits/target", { name, target: path.join("/") || ".", own: true })).entry;
   if ((await lookUp())?.type === "file") {
@@ -62,12 +67,14 @@ export async function planAddition(entries, { name, owner, folder, isOpen }) {
   const found = await Promise.all(names.slice(0, LOOKUP_LIMIT).map((child) => lookUp(...parts, child)));
   const existing = names.filter((_, index) => found[index]);
   const isUnsure = names.length > LOOKUP_LIMIT;
+  const warning = overwriteWarning(existing, isUnsure);
   return {
     dataset,
     // With a base, unchanged files take no space. Without one, the size is checked against the quota beforehand.
-    query: { ...query, base: dataset.latest && (existing.length > 0 || isUnsure) ? name : null },
+    // Unlike if-version, if-absent lets a long upload complete while others write to the dataset.
+    query: { ...query, base: dataset.latest && warning ? name : null, "if-absent": warning ? null : true },
     effect: `Adds ${content} to ${[name, ...parts].join("/")}. All other files of the newest version stay.`,
-    warning: overwriteWarning(existing, isUnsure),
+    warning,
   };
 }
 
@@ -89,12 +96,13 @@ async function writableDataset(name, owner) {
   return own;
 }
 
-/** Returns `{query, effect}` of an upload that becomes the entire next version. It fails if another version comes first. */
+/** Returns `{dataset, query, effect}` of an upload that becomes the entire next version. It fails if another version comes first. */
 export function replacement(entries, dataset) {
   const { name, latest } = dataset;
   const dropped = latest.pin.files == null ? "all files" : `${latest.pin.files > 1 ? "all " : "the "}${counted(latest.pin.files, "file")}`;
   return {
-    query: { name, ...asRoot(entries), base: name, "if-version": latest.version },
+    dataset,
+    query: { name, ...asRoot(entries), base: name, "if-version": latest.version, replace: true },
     effect: `This drops ${dropped} of version ${latest.version}. The next version has only the `
       + `${counted(entries.filter((entry) => entry.file).length, "file")} that you selected. `
       + undoText(dataset),

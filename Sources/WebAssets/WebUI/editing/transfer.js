@@ -1,5 +1,6 @@
-// Sends files as one resumable multipart upload (RFC 0009). The browser streams them from disk.
+// Sends files as one resumable multipart upload (RFC 0009).
 import { APIError, authorization, get, request, url } from "../api.js";
+import { FileChanged, MultipartBody } from "./body.js";
 
 const LARGEST_REQUEST = 64 << 20;
 const SMALLEST_REQUEST = 256 << 10;
@@ -9,13 +10,15 @@ const RETRY_LIMIT = 10;
  * Uploads entries and returns the final status. A failed or cancelled upload is aborted.
  *
  * @param entries `{path, file}` in depth-first order; a directory has no file.
- * @param query Parameters of `POST /uploads`.
+ * @param destination.query Parameters of `POST /uploads`.
+ * @param destination.dataset The catalog entry, if there is one. The upload goes to that dataset even after a rename.
  * @param onProgress Called with the bytes sent, the total, and the error while waiting to retry.
  */
-export async function upload(entries, query, signal, onProgress) {
-  const boundary = `ingest-${crypto.getRandomValues(new Uint32Array(4)).join("-")}`;
-  const body = multipart(entries, boundary);
-  const path = await open(query, { "Content-Type": `multipart/form-data; boundary=${boundary}`, "Upload-Length": body.size });
+export async function upload(entries, { query, dataset }, signal, onProgress) {
+  const body = new MultipartBody(entries, signal);
+  const path = await open(query, {
+    "Content-Type": body.type, "Upload-Length": body.size, ...(dataset?.id && { "Upload-Dataset": dataset.id }),
+  });
   // If this request fails too, the lease releases the upload's space.
   const abort = () => request(path, {}, { method: "DELETE", keepalive: true }).catch(console.warn);
   addEventListener("pagehide", abort);
@@ -27,16 +30,8 @@ export async function upload(entries, query, signal, onProgress) {
     throw error;
   } finally {
     removeEventListener("pagehide", abort);
+    await body.close();
   }
-}
-
-function multipart(entries, boundary) {
-  const parts = entries.flatMap(({ path, file }) => [
-    `--${boundary}\r\nContent-Disposition: form-data; name="file"; filename="${encodeURIComponent(path)}"\r\n`
-      + `Content-Type: application/${file ? "octet-stream" : "x-directory"}\r\n\r\n`,
-    file ?? "", "\r\n",
-  ]);
-  return new Blob([...parts, `--${boundary}--\r\n`]);
 }
 
 async function open(query, headers) {
@@ -61,9 +56,9 @@ async function send(path, body, signal, onProgress) {
         offset = Number(headers.get("Upload-Offset"));
         hasResumed = true;
       }
-      const end = Math.min(offset + requestSize, body.size);
-      await patch(path, body.slice(offset, end), offset, end === body.size, signal,
-        (sent) => onProgress(offset + sent, body.size));
+      const content = await body.read(offset, requestSize);
+      const end = offset + content.length;
+      await patch(path, content, offset, end === body.size, signal, (sent) => onProgress(offset + sent, body.size));
       if (end === body.size) return;
       [offset, failures] = [end, 0];
     } catch (error) {
@@ -80,7 +75,8 @@ async function send(path, body, signal, onProgress) {
   }
 }
 
-const isTransient = (error) => !(error instanceof APIError) || [408, 413, 429, 502, 503, 504].includes(error.status);
+const isTransient = (error) =>
+  (error instanceof APIError ? [408, 413, 429, 502, 503, 504].includes(error.status) : !(error instanceof FileChanged));
 
 function pause(milliseconds, signal) {
   return new Promise((resolve) => {
@@ -104,7 +100,7 @@ function patch(path, content, offset, isLast, signal, onProgress) {
     xhr.upload.onprogress = (event) => onProgress(event.loaded);
     xhr.onloadend = () => {
       signal.removeEventListener("abort", cancel);
-      if (xhr.status === 0) reject(new Error("the connection failed, or a file changed after it was selected"));
+      if (xhr.status === 0) reject(new Error("the connection failed"));
       else if (xhr.status >= 300) reject(new APIError(xhr.status, xhr.responseText));
       else resolve();
     };

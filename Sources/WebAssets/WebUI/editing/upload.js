@@ -1,9 +1,9 @@
 // The upload form: options, progress and outcome.
 import { confirmAction } from "../dialog.js";
 import { element, failure, fill, link, make, note } from "../dom.js";
-import { bytes, counted, decodePath } from "../format.js";
+import { bytes, counted, decodePath, exactPath, fromFieldText, toFieldText } from "../format.js";
 import { reload } from "../resources.js";
-import { address, navigate, view } from "../view.js";
+import { address, datasetFields, navigate, view } from "../view.js";
 import { planAddition, replacement, topNames } from "./destination.js";
 import { watchPickers } from "./picker.js";
 import { defaultText, redundancyOptions } from "./redundancy.js";
@@ -15,6 +15,8 @@ const TYPING_PAUSE = 250;
 let entries = [];
 /** The dataset on whose page the files were selected; empty on other pages. */
 let opened = {};
+/** The folder that the form proposes. */
+let openedFolder = "/";
 /** What the form says that the upload does; null while that is unknown. */
 let plan = null;
 /** Counts the changes of the destination, so that the lookup of an earlier one is ignored. */
@@ -53,7 +55,8 @@ async function prepare(picked, peers) {
     return;
   }
   const { dataset, owner, path } = view;
-  opened = dataset ? { name: dataset, owner, isOpen: true } : {};
+  opened = dataset ? { name: dataset, owner, isOpen: true, isExact: exactPath(path) != null } : {};
+  openedFolder = `/${dataset ? decodePath(path) : ""}`;
   resultLink = null;
   forgetPlan();
   element("upload").reset();
@@ -61,7 +64,7 @@ async function prepare(picked, peers) {
   element("upload-progress").hidden = true;
   element("upload-advanced").open = false;
   element("upload-name").parentElement.hidden = Boolean(dataset);
-  element("upload-folder").value = `/${dataset ? decodePath(path) : ""}`;
+  element("upload-folder").value = toFieldText(openedFolder);
   fill("upload-cancel", "Cancel");
   fill("upload-title", dataset ? `Add files to ${dataset}` : "Add files");
   fill("upload-content");
@@ -97,11 +100,18 @@ async function showPlan(delay) {
   const wanted = revision;
   await new Promise((resolve) => { setTimeout(resolve, delay); });
   if (revision !== wanted) return;
-  const place = { name: element("upload-name").value.trim(), folder: element("upload-folder").value, ...opened };
-  element("upload-part").hidden = place.name === "";
-  const found = await planAddition(entries, place).catch((error) => ({ error }));
-  if (revision !== wanted) return;
+  const found = await findPlan();
+  if (revision === wanted) adoptPlan(found);
+}
+
+const place = () =>
+  ({ name: element("upload-name").value.trim(), folder: fromFieldText(element("upload-folder").value, openedFolder), ...opened });
+
+const findPlan = () => planAddition(entries, place()).catch((error) => ({ error }));
+
+function adoptPlan(found) {
   plan = found;
+  element("upload-part").hidden = place().name === "";
   fill("upload-status", plan.error && failure(plan.error));
   fill("upload-effect", plan.effect, plan.warning && [" ", make("strong", { class: "alarm" }, plan.warning)]);
   element("upload-redundancy").options[0].text = defaultText(plan.dataset);
@@ -109,19 +119,27 @@ async function showPlan(delay) {
   element("upload-replace").hidden = !plan.dataset?.latest;
 }
 
-/** A warning that the user has not seen yet needs another click. */
+const statement = ({ dataset, effect, warning }) => JSON.stringify([dataset?.id, effect, warning]);
+
+/** The form may have been open for hours. A warning or a change that the user has not seen yet needs another click. */
 async function submit() {
   const seen = plan;
-  if (!seen) await showPlan(0);
-  if (plan?.query && (seen || !plan.warning) && !controller) start(plan.query);
+  revision += 1;
+  const wanted = revision;
+  const current = await findPlan();
+  if (revision !== wanted || controller || element("upload").hidden) return;
+  adoptPlan(current);
+  if (!current.query) return;
+  if (seen ? statement(seen) === statement(current) : !current.warning) start(current);
+  else if (seen) fill("upload-status", failure(new Error("The dataset has changed. Read the text above, and click Add again.")));
 }
 
 function confirmReplacement() {
-  const { query, effect } = replacement(entries, plan.dataset);
+  const replacing = replacement(entries, plan.dataset);
   confirmAction({
-    title: `Replace all files of ${query.name}`, text: effect, button: "Replace", isRisky: true,
+    title: `Replace all files of ${replacing.query.name}`, text: replacing.effect, button: "Replace", isRisky: true,
     // The form shows the progress.
-    perform: () => void start(query),
+    perform: () => void start(replacing),
   });
 }
 
@@ -133,15 +151,15 @@ function options(query) {
   };
 }
 
-async function start(query) {
+async function start({ query, dataset: existing }) {
   const origin = location.hash;
   controller = new AbortController();
   element("upload-options").disabled = true;
   Object.assign(element("upload-progress"), { hidden: false, value: 0 });
   fill("upload-status", "Starting…");
   try {
-    const { root, dataset, warning } =
-      await upload(entries, { ...query, ...options(query) }, controller.signal, showProgress.bind(null, performance.now()));
+    const destination = { query: { ...query, ...options(query) }, dataset: existing };
+    const { root, dataset, warning } = await upload(entries, destination, controller.signal, showProgress.bind(null, performance.now()));
     fill("upload-status", "Stored as ", dataset && `version ${dataset.version}, `, make("code", {}, root),
       dataset?.created === false && ". Nothing has changed.");
     fill("upload-cancel", "Close");
@@ -156,13 +174,20 @@ async function start(query) {
     element("upload-progress").hidden = true;
     // The dataset may have changed since the form was filled in.
     await showPlan(0);
-    fill("upload-status", failure(new Error(`The upload did not complete: ${error.message}`)),
+    fill("upload-status", failure(new Error(`The upload did not complete: ${reason(error)}`)),
       ["no-space", "quota-exceeded"].includes(error.code)
-        && note("You can abort idle uploads under ", link(address({ page: "activity" }), "Activity"), "."));
+        && note("You can abort idle uploads under ", link(address({ page: "activity" }), "Activity"), "."),
+      error.code === "uncommitted-objects" && existing
+        && note("Commit the draft s3 under ", link(address({ ...datasetFields(existing), tab: "drafts" }), "Drafts"), ", and try again."));
     element("upload-options").disabled = false;
   }
   controller = null;
 }
+
+/** The daemon's message about a false condition names parameters that the user has not chosen. */
+const reason = (error) => (error.isFalseCondition
+  ? "the dataset has changed meanwhile, so nothing was stored. Read the text above before you try again."
+  : error.message);
 
 function showProgress(startTime, sent, total, error) {
   element("upload-progress").value = sent / total;
