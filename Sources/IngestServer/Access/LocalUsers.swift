@@ -28,8 +28,8 @@ struct LocalUsers: Sendable {
             throw Problem(
                 .forbidden,
                 "without tokens the daemon admits only root, its own user and its group, but this "
-                    + "connection belongs to the user \(user); add that user to the group "
-                    + "\(ownGroup), which makes it an admin, or set api.token-file")
+                    + "connection belongs to the user \(user); set api.token-file, or make that "
+                    + "user an admin by adding it to the daemon's group (ID \(ownGroup))")
         }
         connection?.noteAdmittedUser()
     }

@@ -76,8 +76,7 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
                 + "multipart uploads; choose another name, or rename or delete that dataset"
         case .nameOfOtherOwner(let name, _):
             "another owner has the dataset '\(name)', and cluster.unique-names allows no second one; "
-                + "choose another name, use a token of that owner, or have an admin run "
-                + "`ingest-cli dataset transfer`"
+                + "choose another name, or use a token of that owner"
         case .needsName: "this applies only to a version of a dataset; specify a name"
         case .tooLong(let field, let byteCount, let limit):
             "the \(field) has \(byteCount) bytes, but the limit is \(limit); shorten it"

@@ -178,7 +178,8 @@ def a_base_is_checked_before_data_is_sent(bench):
     tokens.write_text(f'{"r" * 32} admin\n{"a" * 32} ingest\n')
     tokens.chmod(0o600)
     admin, limited = ([('Authorization', 'Bearer ' + letter * 32)] for letter in 'ra')
-    with bench.daemon(environment={'INGESTD_API_TOKEN_FILE': str(tokens)}, headers=admin) as daemon:
+    settings = {'INGESTD_API_TOKEN_FILE': str(tokens), 'INGESTD_CLUSTER_UNIQUE_NAMES': 'false'}
+    with bench.daemon(environment=settings, headers=admin) as daemon:
         foreign = Client(bench, daemon.api).add('--name', 'data', tree)
         client = Client(bench, API(daemon.api.host, daemon.api.port, limited))
         with CountingProxy(daemon) as proxy:
