@@ -10,7 +10,6 @@ struct DatasetWarnings {
 
     /// The version is already committed, so a failed check does not fail the command.
     func show(for added: AddedVersion) async {
-        DraftNotice.warnWriter(entry?.drafts, of: name)
         guard let previous = entry?.latest, added.created else { return }
         do {
             let stored = try await client.catalogVersion(
