@@ -999,7 +999,7 @@ paths:
         - &keepWeekly {name: keep-weekly, in: query, description: 'Likewise for weeks', schema: {type: integer, minimum: 0}}
         - &keepMonthly {name: keep-monthly, in: query, description: 'Likewise for months', schema: {type: integer, minimum: 0}}
         - {name: lock-for, in: query, description: 'Lock each new version for this long, such as 30d, or off. Requires manage', schema: {type: string}}
-        - {name: auto-commit, in: query, description: 'Commit the S3 draft after this long without a write, such as 10m (at least 1s), or off', schema: {type: string}}
+        - {name: auto-commit, in: query, description: 'Commit the S3 draft after this long without a write and at the latest after six such periods, such as 10m (at least 1s), or off', schema: {type: string}}
         - {name: retention, in: query, description: 'Remove all retention rules', schema: {enum: ['off']}}
       responses: {"200": *catalogEntry, 4XX: *failure, 5XX: *unable}
     delete:
@@ -1426,6 +1426,7 @@ paths:
         - *seenDraft
         - *draftID
         - {name: new-version, in: query, description: 'Make a version even if only S3 attributes have changed, also by an earlier commit. Requires cluster version 6', schema: {type: boolean, default: false}}
+        - {name: overwrite, in: query, description: 'Also replace the paths that have changed since the draft wrote them, instead of failing with commit-conflict', schema: {type: boolean, default: false}}
         - {name: skip-lost, in: query, description: 'Leave out the writes whose list of changes is lost', schema: {type: boolean, default: false}}
       responses: *edited
   /imports:
@@ -1455,6 +1456,7 @@ paths:
         - {name: name-encoding, in: query, description: 'Of the names in a zip that are not marked as UTF-8, such as cp932', schema: {type: string}}
         - {name: ignore, in: query, description: 'Patterns as in a .gitignore, one per line', schema: {type: string}}
         - {name: dereference-symlinks, in: query, description: 'Store what the symlinks of a mounted directory point to, within the allowed prefixes', schema: {type: boolean, default: false}}
+        - {name: overwrite, in: query, description: Also replace the paths that other writers change during the import, schema: {type: boolean, default: false}}
         - {name: opaque-etags, in: query, description: Do not verify or keep ETags that only look like MD5s, schema: {type: boolean, default: false}}
         - {name: keep-going, in: query, description: Commit although objects have failed, schema: {type: boolean, default: false}}
         - {name: rate, in: query, description: Bytes per second that all peers together read, schema: {type: [integer, string]}}
@@ -2530,6 +2532,7 @@ components:
         id: {type: integer, description: For draft-id. It changes when the draft is committed or discarded.}
         etag: {type: string, description: For If-Match. It changes with each write.}
         temporary: {type: boolean}
+        commit_scheduled: {type: boolean, description: In a listing. Present if the draft is committed automatically and that is not overdue.}
         default: {type: boolean, description: In a listing. Whether a commit or a discard that names no draft takes this one.}
     DraftChanges:
       type: object
@@ -2734,6 +2737,7 @@ components:
         owner: {type: string}
         version: {type: integer, description: Absent for a CID and before cluster version 3.}
         drafts: {type: array, items: {type: string}, description: 'The names of the drafts, if there are any and the version is the newest.'}
+        incomplete: {type: boolean, description: 'Present if the reference names no version, and the dataset has uncommitted S3 objects for which no commit is scheduled.'}
     Fetch:
       type: object
       required: [id, cid, name, state, created, blocks, bytes]
