@@ -23,9 +23,11 @@ struct Counts: CustomStringConvertible {
         case election, voterStep, join, removedPeer, returnedPeer, lostPeer, foundPeer, lostEtcd
         case freedPeer
         case offlineDisk, emptiedDisk, addedDisk, retiredDisk, removedDisk, mergedPeer
-        case codedWithServerDown, batchedLosses, fullServer, releasedProtection
+        case codedWithServerDown, batchedLosses, fullServer, releasedProtection, movedBlock,
+            chosenCopy
         case protectedFromDisk, protectedFromServer, refusedWeakerPlacement, writeDuringOutage
         case adaptedPolicy, grownShard, postponedGrowth, triedWithoutDisk, triedWithoutServer
+        case triedWithFullServer
     }
 
     private var values: [Kind: Int] = [:]

@@ -31,11 +31,15 @@ extension Mistake {
         case .writesWithoutPosition, .rejectsWithoutCatchUp, .draftMergeOmitsFile,
             .commitOmitsWrite, .editSkipsStrengthening:
             return scenario.usesDrafts
+        case .mergesWithoutGuard, .keepsNewestCopy:
+            return scenario.usesDrafts && scenario.failureDomain == .disk
         case .removesWithoutQuorum, .leavesAtOnce, .neverHandsOver, .votesAfterLoss,
             .believesOldLists, .keepsFormerMember:
             return scenario.hasOperator
         case .staysAtVersion9: return scenario.growth?.startsAtVersion9 == false
-        case .acceptsWeakerPlacement: return scenario.peerCount > 1
+        case .acceptsWeakerPlacement:
+            return scenario.peerCount > 1
+                && scenario.growth?.servers.first?.diskTimes.count ?? 0 > 1
         default: return true
         }
     }

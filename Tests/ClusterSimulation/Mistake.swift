@@ -46,6 +46,8 @@ enum Mistake: String, CaseIterable, Sendable {
     case writesWithoutPosition
     case rejectsWithoutCatchUp
     case draftMergeOmitsFile
+    case mergesWithoutGuard
+    case keepsNewestCopy
     case commitOmitsWrite
     case editSkipsStrengthening
     case neverRepairs
@@ -118,6 +120,8 @@ enum Mistake: String, CaseIterable, Sendable {
         case .writesWithoutPosition: "a batch is accepted although its draft has changed"
         case .rejectsWithoutCatchUp: "a request to a draft is rejected by a peer that is behind"
         case .draftMergeOmitsFile: "a merged write lacks one of its files"
+        case .mergesWithoutGuard: "drafts are merged during an outage, as in cluster version 9"
+        case .keepsNewestCopy: "a version keeps the newest copy of a block, whatever it survives"
         case .commitOmitsWrite: "a commit removes a write that it has not applied"
         case .editSkipsStrengthening: "an edit that raises the redundancy does not wait for it"
         case .neverRepairs: "repair sends no replicas"

@@ -92,7 +92,7 @@ struct Scenario {
         usesLayers = false
         datasets = (0..<3).flatMap { family in (0..<3).map { Dataset(family: family, version: $0) }
         }
-        trialDatasets = [Dataset(family: 4, version: 0), Dataset(family: 7, version: 0)]
+        trialDatasets = [4, 7, 10].map { Dataset(family: $0, version: 0) }
         capacityFactor = 1
         hasOperator = false
         isGrowing = false

@@ -69,6 +69,7 @@ final class World {
     /// The result of `possibleSurvivals` for each problem that has occurred.
     var survivals: [SpreadProblem: [Survival]] = [:]
     private lazy var weakening = WeakeningOracle(in: self)
+    private lazy var files = FileOracle(in: self)
     var removalCount = 0
     /// Steps of voters that are on their way: who is lost meanwhile may be one too many.
     var voterStepCount = 0
@@ -251,6 +252,7 @@ final class World {
         let memberCount = truth.members.count
         let applied = mistake?.alter(proposed, in: truth) ?? proposed
         weakening.prepare(for: proposed)
+        files.prepare()
         newData?.prepare(for: proposed)
         let (outcome, effects) = truth.apply(applied, requestID: id, logTime: time, logIndex: index)
         trace.add(id, at: index, isRefused: outcome.refusal != nil)
@@ -261,6 +263,10 @@ final class World {
         if scenario.usesDrafts { edits.check(after: outcome.refusal == nil ? command : nil) }
         let changes = ChangeSet(effects)
         weakening.check(after: proposed, changing: changes.shards)
+        files.check(after: command, changing: changes)
+        for released in truth.unguardedReleases {
+            report("a command has released \(released) unguarded")
+        }
         newData?.check(after: proposed, refusal: outcome.refusal)
         if outcome.refusal == nil {
             growth?.check(after: proposed, changing: changes.shards)

@@ -1,8 +1,10 @@
 import Multiformats
 import Pinset
+import ShardPlanner
 
 /// What follows the faults of a cluster with default settings. Older data follows as far as the
-/// space allows, and then on ample disks. Then one disk and one server fail, each during a write.
+/// space allows, and then on ample disks. Then a disk fails, a server is full, and a server fails,
+/// each during a write.
 final class Trials {
     private static let timeout = 300_000
 
@@ -27,6 +29,7 @@ final class Trials {
             try await wait("with ample space") { findSmallDisks() + world.findUnrest() }
             try await failDisk(whileAdding: world.scenario.trialDatasets[0])
             try await wait("after the outage of a disk", until: world.findUnrest)
+            try await fillServer(whileAdding: world.scenario.trialDatasets[2])
             try await failServer(whileAdding: world.scenario.trialDatasets[1])
             finish()
         }
@@ -54,6 +57,54 @@ final class Trials {
     private func findSmallDisks() -> [String] {
         truth.holders.filter { $0.capacityByteCount != World.ampleByteCount }
             .map { "\($0.name) is small" }
+    }
+
+    // MARK: A full server
+
+    /// Reservations take its space. With a lower capacity it would count as small, and be ignored.
+    private func fillServer(whileAdding dataset: Dataset) async throws {
+        guard truth.members.count > 1 else { return }
+        let disks = truth.holders(of: world.pick(truth.members).peer)
+        let result = try await attempt {
+            try await tasks.call(world.anyAddress(), "add", timeout: 25_000) { daemon in
+                var uploads: [UploadID] = []
+                for disk in disks { uploads.append(try await Self.occupy(disk, through: daemon)) }
+                let added = try await attempt {
+                    try await daemon.uploads.add(self.request(dataset))
+                }
+                for id in uploads {
+                    try await daemon.perform(.abortUpload(id, reason: "the trial is over"))
+                    daemon.unregister(id)
+                }
+                _ = try added.get()
+            }
+        }
+        switch result {
+        case .success: break
+        case .failure(.refused(let refusal)) where refusal.isForLackOfSpace: break
+        case .failure(let failure): world.report("a write failed beside a full server: \(failure)")
+        }
+        world.count(.triedWithFullServer)
+    }
+
+    private static func occupy(_ disk: PeerRecord, through daemon: SimulatedDaemon) async throws
+        -> UploadID
+    {
+        let id = daemon.peer.world.makeUploadID()
+        let options = UploadOptions(
+            name: "", policy: try AllocationPolicy(.singleReplica, userAllocations: [disk.peer]),
+            shardLimitByteCount: nil, coordinator: daemon.peer.id)
+        daemon.liveUploads.insert(id)
+        try await daemon.perform(.openUpload(id, options))
+        let byteCount = disk.freeByteCount - Block.fullByteCount / 16
+        try await daemon.perform(.reserveShard(id, number: 0, byteCount: byteCount))
+        return id
+    }
+
+    private func request(_ dataset: Dataset) -> SimulatedUploads.Request {
+        SimulatedUploads.Request(
+            dataset: dataset, name: dataset.name, owner: nil, redundancy: nil, allocations: [],
+            base: nil, declaresLength: world.random(0...1) == 0, lifetime: nil)
     }
 
     // MARK: Outages
@@ -89,9 +140,7 @@ final class Trials {
         guard truth.holders.count(where: { $0.status == .up }) >= layout.choice.writableCount else {
             return
         }
-        let request = SimulatedUploads.Request(
-            dataset: dataset, name: dataset.name, owner: nil, redundancy: nil, allocations: [],
-            base: nil, declaresLength: world.random(0...1) == 0, lifetime: nil)
+        let request = request(dataset)
         let result = try await attempt {
             try await tasks.call(peer, "add", timeout: 25_000) { try await $0.uploads.add(request) }
         }

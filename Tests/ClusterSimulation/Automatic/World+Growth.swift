@@ -14,7 +14,7 @@ extension World {
 
     /// The version that housekeeping is to activate now.
     var dueVersion: Int {
-        if mistake == .staysAtVersion9 { return 9 }
+        if mistake == .staysAtVersion9 || mistake == .mergesWithoutGuard { return 9 }
         if now >= scenario.upgradeTime { return ClusterVersion.newest }
         return scenario.growth == nil ? ClusterVersion.first : 9
     }

@@ -9,6 +9,7 @@ import ShardPlanner
 /// stored blocks, that means that no acknowledged write is lost and that a commit is atomic.
 final class EditOracle {
     let dataset = EditedDataset()
+    let order: OrderOracle
     /// The requests that each upload claims to apply, in order.
     var requests: [UploadID: [EditRequest]] = [:]
     private unowned let world: World
@@ -16,10 +17,14 @@ final class EditOracle {
     /// As of the previous command.
     private var version = FileTree()
     private var changes = FileChanges()
+    private var draft: Draft?
     /// Every view that there has been, and the length of the log when it began.
     private var history: [(since: Int, view: FileTree)] = [(0, [:])]
 
-    init(in world: World) { self.world = world }
+    init(in world: World) {
+        self.world = world
+        order = OrderOracle(in: world)
+    }
 
     private var truth: PinsetState { world.truth }
 
@@ -27,11 +32,17 @@ final class EditOracle {
     func check(after command: Command?) {
         let (oldVersion, oldChanges) = (version, changes)
         version = dataset.tree(truth.editedVersion?.root)
-        changes = dataset.changes(of: truth.editedDraft?.writes ?? [])
+        let oldDraft = draft
+        draft = truth.editedDraft
+        let writes = draft?.writes ?? []
+        changes = dataset.changes(of: writes)
         let (before, view) = (oldVersion.applying(oldChanges), version.applying(changes))
         defer { if view != history.last?.view { history.append((world.log.count, view)) } }
         switch command {
         case .catalog(.writeDraft(let commit, _)):
+            if writes.last?.run == commit.run, writes != oldDraft?.writes {
+                order.noteWrite(dataset.changes(of: writes.suffix(1)), over: version)
+            }
             // A request can fail because of an earlier one in its batch that a later one undoes.
             var partial = before
             for request in requests[commit.upload] ?? [] {
@@ -42,13 +53,19 @@ final class EditOracle {
             expect(view == expected && version == oldVersion, "a write differs from its requests")
         case .commitUpload(let upload, _) where isCommit(upload):
             world.count(.draftCommit)
+            if let oldDraft {
+                order.checkCommit(of: oldDraft, leaving: writes.count, over: oldVersion)
+            }
             expect(view == before, "a commit has changed the view of its draft")
         case .commitUpload(let upload, _) where requests[upload] != nil:
             world.count(.edit)
+            order.noteVersion(version, after: oldVersion, isEdit: true)
             let expected = apply(requestsOf: upload, to: oldVersion)
             expect(version == expected && changes == oldChanges, "an edit differs from its request")
         case .catalog(.discardDraft): break
-        default: expect(changes == oldChanges, "the changes of a draft were altered")
+        default:
+            order.noteVersion(version, after: oldVersion, isEdit: false)
+            expect(changes == oldChanges, "the changes of a draft were altered")
         }
     }
 

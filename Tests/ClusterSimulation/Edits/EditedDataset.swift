@@ -99,7 +99,8 @@ final class EditedDataset {
         for (path, change) in ordered { words += [UInt64(path), change.file?.value ?? 0] }
         let node = Block(value: Content.hash(words), byteCount: Block.smallByteCount)
         let dag = DAG(
-            root: Content.cid(codec, words), blocks: ordered.compactMap(\.value.file) + [node])
+            root: Content.cid(codec, words),
+            blocks: ordered.compactMap(\.value.file).distinct + [node])
         blocks[dag.root] = dag.blocks
         return dag
     }
@@ -111,5 +112,13 @@ extension PinsetState {
 
     var editedDraft: Draft? {
         editedDatasetID.flatMap { draft(DraftID(dataset: $0, name: EditedDataset.draft)) }
+    }
+}
+
+extension [Block] {
+    /// The first occurrence of each block.
+    var distinct: [Block] {
+        var seen: Set<Block> = []
+        return filter { seen.insert($0).inserted }
     }
 }

@@ -146,7 +146,9 @@ final class SimulatedDrafts: Adapter {
         let changes = entries.map(\.request.changes).combined
         let (run, absorbed) = (dataset.dag(ofRun: changes), entries.compactMap(\.payload))
         let blocks =
-            entries.filter { $0.payload == nil }.compactMap(\.request.change.file) + [run.node]
+            entries.filter { $0.payload == nil }.compactMap(\.request.change.file).distinct + [
+                run.node
+            ]
         var options = given
         options.request?.isBatch = true
         (options.sources, options.expectedByteCount) = (absorbed.map(\.upload), blocks.byteCount)

@@ -98,10 +98,20 @@ final class SimulatedEditor {
         world.scenario.redundancies.isEmpty ? nil : world.pick(world.scenario.redundancies)
     }
 
+    /// One of the newest version. It is stored again in another shard, unlike a large one.
+    private func anySmallFile() -> Block? {
+        let tree = world.edits.dataset.tree(world.truth.editedVersion?.root)
+        let files = tree.keys.sorted().compactMap { tree[$0] }.filter {
+            $0.byteCount == Block.smallByteCount
+        }
+        return files.isEmpty ? nil : world.pick(files)
+    }
+
     private func makeRequest(redundancyOneIn odds: Int = 25) -> EditRequest {
         let (id, kind) = (world.random.next(), world.random(0...5))
-        let file = Block(
+        let new = Block(
             value: id, byteCount: kind < 3 ? Block.fullByteCount : Block.smallByteCount)
+        let file = kind == 4 ? anySmallFile() ?? new : new
         return EditRequest(
             id: id, path: world.random(0...EditedDataset.pathCount - 1),
             change: kind == 5 ? .remove : .put(file), isExclusive: world.random(0...3) == 0,

@@ -71,18 +71,23 @@ final class SimulatedEdits: Adapter {
 
     /// Completes a layer with blocks of the layers that its upload holds, like `LayerBuilder`.
     ///
-    /// - Returns: The bytes in borrowed shards.
+    /// - Parameter written: Blocks that the writer has stored, and that those layers may have too.
+    /// - Returns: The bytes in borrowed shards, without those of `written`.
     @discardableResult
-    func seal(_ writer: SimulatedWriter, taking blocks: [Block], copyingShardsUpTo limit: Int)
-        async throws -> Int
-    {
+    func seal(
+        _ writer: SimulatedWriter, taking blocks: [Block], besides written: [Block] = [],
+        copyingShardsUpTo limit: Int
+    ) async throws -> Int {
         var (held, borrowed) = (BlockIndex(), BlockIndex())
-        for layer in blocks.isEmpty ? [] : peer.state.upload(writer.upload)?.heldLayers ?? [] {
-            held.merge(try await index(ofHeld: layer)) { old, _ in old }
+        let layers = peer.state.upload(writer.upload)?.heldLayers ?? []
+        for layer in blocks.isEmpty && written.isEmpty ? [] : layers {
+            held.merge(try await index(ofHeld: layer)) { chosen(of: $0, or: $1, among: layers) }
         }
         for block in blocks {
             guard let shard = held[block] else { throw Failure.rejected("a block is not held") }
-            if world.content.blocks(of: shard).byteCount <= limit {
+            if world.content.blocks(of: shard).byteCount <= limit,
+                !peer.state.weakensCopy(from: shard, writtenWith: writer.machine.plan.options)
+            {
                 _ = try await daemon.reader.blocks(of: shard)
                 try await writer.append(block)
             } else {
@@ -90,11 +95,25 @@ final class SimulatedEdits: Adapter {
             }
         }
         try await writer.seal()
-        try await writer.request(.reuse(Set(borrowed.values).sorted()))
+        let byteCount = borrowed.keys.byteCount
+        for block in written {
+            guard let old = held[block], let new = writer.index[block] else { continue }
+            borrowed[block] = chosen(of: old, or: new, among: [writer.upload])
+        }
+        let reused = Set(borrowed.values).subtracting(writer.machine.shards)
+        try await writer.request(.reuse(reused.sorted()))
         if writer.machine.shards.count > 1 {
             try await daemon.publish(writer.index.merging(borrowed) { $1 }, for: writer.upload)
         }
-        return borrowed.keys.byteCount
+        return byteCount
+    }
+
+    /// The shard of the copy that a layer keeps.
+    private func chosen(of old: CID, or new: CID, among layers: [UploadID]) -> CID {
+        let ranks = peer.state.copyRanks(of: [old, new], inLayers: layers)
+        guard world.mistake != .keepsNewestCopy, let oldRank = ranks[old], let newRank = ranks[new]
+        else { return new }
+        return oldRank > newRank ? old : new
     }
 
     private func index(ofHeld layer: UploadID) async throws -> BlockIndex {
@@ -155,7 +174,8 @@ final class SimulatedEdits: Adapter {
             for block in new { try await writer.append(block) }
             let others = dag.blocks.filter { !new.contains($0) }
             let borrowed = try await seal(
-                writer, taking: isStack ? [] : others, copyingShardsUpTo: 0)
+                writer, taking: isStack ? [] : others, besides: isStack ? [] : new.dropLast(),
+                copyingShardsUpTo: 0)
             var content = CommitMachine.Content(
                 root: dag.root, contentByteCount: dag.blocks.byteCount,
                 storedByteCount: writer.storedByteCount)

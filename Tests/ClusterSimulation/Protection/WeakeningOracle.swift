@@ -17,6 +17,7 @@ struct WeakeningOracle {
     private var holders: [PeerID: PeerRecord] = [:]
     private var layouts: [CID: Layouts] = [:]
     private var storedByteCount = 0
+    private var wasFull = false
 
     private var truth: PinsetState { world.truth }
 
@@ -28,6 +29,7 @@ struct WeakeningOracle {
         guard command.replacesShards else { return }
         for root in truth.allRoots { layouts[root.root] = layouts(of: root) }
         storedByteCount = currentStoredByteCount
+        wasFull = world.isFull
     }
 
     mutating func check(after command: Command, changing files: Set<CID>) {
@@ -39,7 +41,7 @@ struct WeakeningOracle {
             check(shard, before: previous)
         }
         // A compaction may free space on a full cluster at any protection.
-        guard isEnforced, !layouts.isEmpty, currentStoredByteCount >= storedByteCount || !isFull
+        guard isEnforced, !layouts.isEmpty, currentStoredByteCount >= storedByteCount || !wasFull
         else { return }
         for root in truth.allRoots {
             guard let before = layouts[root.root] else { continue }
@@ -78,7 +80,7 @@ struct WeakeningOracle {
             world.count(.releasedProtection)
             for user in users {
                 let due = user.forms.reduce(had) {
-                    $0.combined(with: best(of: $1, under: user.policy), by: min)
+                    $0.combined(with: world.best(of: $1, under: user.policy), by: min)
                 }
                 if has.isAtLeast(due) { continue }
                 world.report(
@@ -100,16 +102,6 @@ struct WeakeningOracle {
         }
     }
 
-    private func best(of redundancy: Redundancy, under policy: AllocationPolicy) -> Survival {
-        let members = world.allowedHolders(by: policy)
-        let dataCount = redundancy.scheme?.dataCount ?? 1
-        let count =
-            redundancy.isEverywhere
-            ? Set(members.map(\.owner)).count : min(redundancy.targetFileCount, members.count)
-        return world.possibleSurvivals(of: count, among: members, dataCount: dataCount).first
-            ?? Survival([])
-    }
-
     private func layouts(of root: RootRecord) -> Layouts {
         truth.contentUploads(of: root.root).map { truth.shards(ofUpload: $0).map(world.forms) }
     }
@@ -118,10 +110,6 @@ struct WeakeningOracle {
         let uploads = truth.savedPins.flatMap { truth.contentUploads(of: $0.record.root) }
         return Set(uploads.flatMap(truth.shardCIDs(ofUpload:))).compactMap(truth.shard)
             .reduce(0) { $0 + $1.description.storedByteCount }
-    }
-
-    private var isFull: Bool {
-        holders.values.contains { $0.freeByteCount < 4 * Dataset.shardLimitByteCount }
     }
 }
 

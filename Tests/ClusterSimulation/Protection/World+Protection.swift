@@ -77,6 +77,26 @@ extension World {
             || policy.userAllocations.contains { $0 == holder.peer || $0 == holder.owner }
     }
 
+    /// Whether some holder may lack the space for a rewrite.
+    var isFull: Bool {
+        truth.holders.contains { $0.freeByteCount < 4 * Dataset.shardLimitByteCount }
+    }
+
+    var promisesProtectionByFile: Bool {
+        truth.clusterVersion >= 10 || mistake == .mergesWithoutGuard && truth.clusterVersion == 9
+    }
+
+    /// What a form survives in its best placement on the members.
+    func best(of redundancy: Redundancy, under policy: AllocationPolicy) -> Survival {
+        let members = allowedHolders(by: policy)
+        let dataCount = redundancy.scheme?.dataCount ?? 1
+        let count =
+            redundancy.isEverywhere
+            ? Set(members.map(\.owner)).count : min(redundancy.targetFileCount, members.count)
+        return possibleSurvivals(of: count, among: members, dataCount: dataCount).first
+            ?? Survival([])
+    }
+
     /// What each placement survives, by descending hosts and then zones.
     func possibleSurvivals(of count: Int, among holders: [PeerRecord], dataCount: Int) -> [Survival]
     {

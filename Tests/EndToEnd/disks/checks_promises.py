@@ -19,12 +19,15 @@ from forms import random_bytes
 from protection.checks_full_server import write_until_refused
 from protection.writers import Writers, writer_settings
 from uploads.checks_resume import Resumable
+from wire import Exchange, WireError
 
 # Shards shrink to this size as the disks fill.
 SHARD_BYTES = 5 * MIB
 SETTINGS = {'INGESTD_STORAGE_HEADROOM': '32MiB', 'INGESTD_TIMERS_CAPACITY': '200ms'}
-LIMITS = 'spool', 'shared', 'no inodes', 'few inodes', 'overfull', 'unequal', 'servers'
+LIMITS = 'spool', 'shared', 'no inodes', 'few inodes', 'overfull', 'unequal', 'servers', 'pipes'
 KINDS = 'pipe', 'length', 'streams'
+# The default of `api.max-uploads`.
+PIPE_COUNT = 16
 # What the file system of a disk needs besides the disk's capacity.
 KEPT_MIB = 64
 
@@ -141,6 +144,24 @@ def refusal_of(site, daemon, kind, name, size):
     return None if answer.status == 200 else str(answer)
 
 
+def refusals_of_pipes_in_step(daemon, jobs):
+    """All pipes hold a reservation at once, and none can end before the others."""
+    contents = [random_bytes(name, size) for _, name, size in jobs]
+    with contextlib.ExitStack() as stack:
+        headers = [('Transfer-Encoding', 'chunked')]
+        pipes = [stack.enter_context(Exchange(daemon.api, 'PUT', f'/add/{name}/file', headers)) for _, name, _ in jobs]
+        for start in range(0, max(map(len, contents)), MIB // 2):
+            for pipe, content in zip(pipes, contents):
+                # The response of a refused pipe has the reason.
+                with contextlib.suppress(WireError):
+                    pipe.send_chunk(content[start:start + MIB // 2])
+        for pipe in pipes:
+            with contextlib.suppress(WireError):
+                pipe.end_chunks()
+        answers = [pipe.answer() for pipe in pipes]
+    return [None if answer.status == 200 and not answer.cut else str(answer) for answer in answers]
+
+
 def fill(bench, seed):
     generator, limit = random.Random(seed), LIMITS[seed % len(LIMITS)]
     site = Site(bench, f'seed-{seed}')
@@ -149,11 +170,15 @@ def fill(bench, seed):
         promised = fitting(client)
         error = max(promised // 20, SHARD_BYTES)
         expect(promised > 2 * error, 'only %d bytes fit', promised)
-        weights = [generator.uniform(1, 5) for _ in range(generator.randint(1, 6))]
+        count = PIPE_COUNT if limit == 'pipes' else generator.randint(1, 6)
+        weights = [generator.uniform(1, 5) for _ in range(count)]
         sizes = [int((promised - error) * weight / sum(weights)) for weight in weights]
         jobs = [(generator.choice(KINDS), f'set-{number}', size) for number, size in enumerate(sizes)]
-        with concurrent.futures.ThreadPoolExecutor(len(jobs)) as pool:
-            refusals = list(pool.map(lambda job: refusal_of(site, daemon, *job), jobs))
+        if limit == 'pipes':
+            refusals = refusals_of_pipes_in_step(daemon, jobs)
+        else:
+            with concurrent.futures.ThreadPoolExecutor(len(jobs)) as pool:
+                refusals = list(pool.map(lambda job: refusal_of(site, daemon, *job), jobs))
         expect(
             not any(refusals), '%d bytes are promised, but %s got %s; the disks are %s', promised, jobs, refusals,
             [(disk['capacity_bytes'], disk['used_bytes']) for disk in daemon.listed_disks().values()])

@@ -1,5 +1,6 @@
 import Multiformats
 import ShardPlanner
+import Testing
 
 @testable import Pinset
 
@@ -30,6 +31,7 @@ struct TestCluster {
         let (outcome, effects) = state.apply(
             command, requestID: requestID, logTime: time, logIndex: index)
         self.effects = effects
+        #expect(state.unguardedReleases == [], "\(command)")
         return outcome
     }
 
