@@ -9,11 +9,11 @@ import sys
 from catalog import mark
 from cluster import Cluster
 from daemon import eventually, expect
+from disks.servers import server
 from manual import REPOSITORY, Shell, examples
 from packages import install
 from ports import free_port
-from releases.checks_release import released_daemon
-from standing import FAILED_REQUESTS, expects_errors
+from standing import DISK_FAULTS, FAILED_REQUESTS, expects_errors
 
 GUIDE = 'docs/guides/python.md'
 PACKAGE = REPOSITORY / 'clients/python'
@@ -49,15 +49,14 @@ def install_wheel(python, directory):
 class Notebook:
     """A daemon, and an interpreter with the wheel and the token of the team `lab`."""
 
-    def __init__(self, bench, requirements, *arguments, program=None, settings=None):
+    def __init__(self, bench, requirements, *arguments, settings=None):
         self.directory, data = bench.directory, bench.directory / 'secure'
         self.address = f'127.0.0.1:{free_port()}'
-        output_of(program or bench.options.daemon, 'init', '--data', data, '--tls', 'localhost')
+        output_of(bench.options.daemon, 'init', '--data', data, '--tls', 'localhost')
         self.daemon = bench.make_daemon(
             *arguments, directory=data, environment=settings,
             tls=ssl.create_default_context(cafile=data / 'api-ca.crt'),
             headers=[('Authorization', 'Bearer ' + (data / 'admin.token').read_text().strip())])
-        self.daemon.program = program or self.daemon.program
         self.daemon.start(self.address)
         created = self.daemon.api.request('POST', '/tokens?name=lab&scopes=read,ingest&dataset=lab-*&dataset=sales')
         (self.directory / 'lab.token').write_text(created.json['token'])
@@ -111,11 +110,6 @@ def the_python_package_equals_a_local_directory(bench):
 @mark('full')
 def the_python_package_works_with_its_oldest_dependencies(bench):
     bench.note = Notebook(bench, OLDEST).test(*OWN_TESTS, *SAFETY_TESTS)
-
-
-@mark('full')
-def the_python_package_works_with_the_released_daemon(bench):
-    bench.note = Notebook(bench, BASIC, program=released_daemon()).test(*OWN_TESTS)
 
 
 @mark('full', reduced=True)
@@ -212,7 +206,7 @@ def a_large_python_write_has_bounded_memory_and_survives_a_restart(bench):
 
 @mark('ci')
 def the_draft_of_a_killed_python_transaction_expires(bench):
-    """The write fails if the draft expires before the package has read its ID."""
+    """The write fails if the draft expires between its creation and the write."""
     notebook = Notebook(bench, BASIC, settings={'INGESTD_API_UPLOAD_LEASE': '5s'})
     api = notebook.daemon.api
     expect(api.request('PUT', '/add/kept/a?draft=permanent', body=b'1').status == 200, 'cannot write a draft')
@@ -252,6 +246,50 @@ for write, mebibytes in (fs.pipe, 6), (fs.pipe, 20), (stream, 40):
     expect(output == 'ENOSPC False\n' * 3, 'unexpected output:\n%s', output)
     notebook.daemon.expect_empty()
     notebook.daemon.stop()
+
+
+DISK_FAILURES = '''
+import draft_calls, fsspec, itertools, pathlib, sys
+def wait_for(event):
+    print(event, flush=True)
+    input()
+fs, datasets = fsspec.filesystem('ingestd', retry_for=1), (f'set{number}' for number in itertools.count())
+for call in draft_calls.CALLS:
+    outcomes = draft_calls.interrupt_each_request(
+        call, fs, datasets, pathlib.Path(sys.argv[1]), lambda: wait_for('fault'), lambda: wait_for('recovery'))
+    assert outcomes[-1] and not all(outcomes), (call, outcomes)
+'''
+
+
+@mark('ci')
+@expects_errors(DISK_FAULTS, FAILED_REQUESTS)
+def a_python_call_stores_readable_files_or_nothing_whenever_its_disks_fail(bench):
+    """Before each request in turn, the disks that have the call's files so far fail."""
+    python, local = install(*BASIC), bench.directory / 'local'
+    local.mkdir()
+    with server(bench, 6, '--copies', 1, environment={'INGESTD_TIMERS_DISK_PROBE': '100ms'}) as daemon:
+        writer = bench.resources.enter_context(subprocess.Popen(
+            [python, '-c', DISK_FAILURES, local], cwd=PACKAGE / 'tests', text=True,
+            env=install_wheel(python, bench.directory) | {'INGEST_API': daemon.api.url},
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
+        bench.resources.callback(writer.kill)
+        known, failed, output = set(), {}, ''
+        for line in writer.stdout:
+            if line == 'fault\n':
+                failed = {disk.id: disk for disk in daemon.disks if set(disk.shard_paths) - known}
+                for disk in failed.values():
+                    disk.unmount()
+                daemon.expect_disks('failed', failed)
+            elif line == 'recovery\n':
+                while failed:
+                    failed.popitem()[1].mount()
+                daemon.expect_disks()
+                known = {path for disk in daemon.disks for path in disk.shard_paths}
+            else:
+                output += line
+                continue
+            print(file=writer.stdin, flush=True)
+        expect(writer.wait() == 0, 'the writer failed:\n%s', output)
 
 
 FAILOVER = '''
@@ -297,7 +335,6 @@ CHECKS = [
     the_python_package_and_the_cli_read_their_settings_alike,
     the_python_package_equals_a_local_directory,
     the_python_package_works_with_its_oldest_dependencies,
-    the_python_package_works_with_the_released_daemon,
     the_python_package_passes_the_abstract_suite_of_fsspec,
     data_libraries_work_through_the_python_package,
     query_engines_work_through_the_python_package,
@@ -308,5 +345,6 @@ CHECKS = [
     the_draft_of_a_killed_python_transaction_expires,
     the_workloads_of_the_python_benchmark_transfer_their_file,
     a_full_cluster_is_enospc_in_python,
+    a_python_call_stores_readable_files_or_nothing_whenever_its_disks_fail,
     a_python_transaction_outlives_its_first_server,
 ]

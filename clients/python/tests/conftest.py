@@ -53,11 +53,9 @@ def team():
 
 @pytest.fixture
 def leftovers(admin, name):
-    """The drafts and open uploads of the dataset. A team cannot discard its drafts before cluster version 9."""
-    discards = admin('GET', '/edits/target?name=any')[0].get('temporary_drafts')
-
+    """The drafts and open uploads of the dataset."""
     def find():
-        drafts = [draft for draft in admin('GET', '/drafts') if draft['dataset'] == name and discards]
+        drafts = [draft for draft in admin('GET', '/drafts') if draft['dataset'] == name]
         return drafts + [upload for upload in admin('GET', '/uploads') if upload.get('name') == name]
     return find
 

@@ -5,10 +5,11 @@ import itertools
 import multiprocessing
 import pickle
 
+import draft_calls
 import fsspec
 import pytest
 
-from ingestd import VersionConflictError, connection, journal, uploads
+from ingestd import VersionConflictError, journal
 
 
 @pytest.fixture
@@ -132,7 +133,8 @@ def test_the_rest_of_a_deleted_draft_is_not_committed(admin, fs, name):
         admin('DELETE', f'/drafts?name={name}&owner=lab&draft={transaction.draft.name}')
         with pytest.raises(OSError, match='discarded or expired'):
             fs.exists(f'{name}/a')
-        fs.pipe(f'{name}/b', b'2')
+        with pytest.raises(OSError, match='discarded or expired'):
+            fs.pipe(f'{name}/b', b'2')
     assert not fs.exists(name)
 
 
@@ -141,29 +143,12 @@ def discard_drafts(admin, name):
     return [admin('DELETE', f'/drafts?name={name}&owner=lab&draft={draft}') for draft in drafts]
 
 
-def test_a_call_stores_all_or_nothing_whenever_its_draft_ends(admin, fs, name, monkeypatch):
-    monkeypatch.setattr(uploads, '_REQUEST_FILES', 1)
-    attempt = connection.Connection.attempt
+@pytest.mark.parametrize('call', draft_calls.CALLS)
+def test_a_call_stores_all_or_nothing_whenever_its_draft_ends(admin, fs, name, leftovers, tmp_path, call):
     fs.mkdir(name)
-    for position in itertools.count():
-        requests = itertools.count()
-
-        async def discard_and_attempt(*arguments):
-            if next(requests) == position:
-                discard_drafts(admin, name)
-            return await attempt(*arguments)
-
-        files = {f'{name}/{position}/{path}': b'1' for path in 'ab'}
-        with monkeypatch.context() as patch:
-            patch.setattr(connection.Connection, 'attempt', discard_and_attempt)
-            try:
-                fs.pipe(files)
-            except OSError:
-                files = {}
-        assert fs.find(f'{name}/{position}') == list(files)
-        if next(requests) <= position:
-            break
-    assert files and position > 4
+    outcomes = draft_calls.interrupt_each_request(
+        call, fs, itertools.repeat(name), tmp_path, lambda: discard_drafts(admin, name))
+    assert outcomes[-1] and not all(outcomes) and not leftovers()
 
 
 def write_and_list(fs, path):

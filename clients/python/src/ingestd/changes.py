@@ -118,9 +118,7 @@ class Change:
         try:
             if self.draft.has_ended:
                 raise self.draft.gone()
-            if self._uses_draft:
-                await self.draft.confirm_write()
-            elif self.draft.dataset:
+            if not self._uses_draft and self.draft.dataset:
                 self._connection.seen.names.add(self.draft.dataset)
             self._release(has_stored=True)
             if self._uses_draft and not self.is_in_transaction:

@@ -11,7 +11,7 @@ from typing import Any
 
 from .connection import CLEANUP_SECONDS, Connection, Query, Request, log
 from .entries import Location
-from .errors import VersionConflictError, VersionNotFoundError, code_of
+from .errors import VersionConflictError, code_of
 from .journal import Journal, Record
 from .names import quote, split_utf8
 from .sources import Form, Source
@@ -21,8 +21,8 @@ from .tasks import each
 class Draft:
     """A draft with a unique name. Its first write selects its dataset.
 
-    A write names it only by its name, and creates it again if it was discarded or has expired. So every process learns
-    its ID before it writes, and the commit requires that ID.
+    Every process learns its ID before it writes. The service refuses a write or a commit with that ID once the draft
+    has ended, and a commit whose data cannot be read.
     """
 
     def __init__(self, connection: Connection, message: str | None = None, if_version: int | None = None) -> None:
@@ -45,7 +45,7 @@ class Draft:
         self._sharing = threading.Lock()
         self._message = message
         self._if_version = if_version
-        self._is_temporary: bool | None = None
+        self._is_bound = False
         self._directories: dict[str, Location] = {}
         # For each exclusive creation, the committed entry that the draft had removed before, if any.
         self._created: dict[Location, object] = {}
@@ -57,8 +57,8 @@ class Draft:
 
     @property
     def query(self) -> Query:
-        """The parameters that send a write to this draft."""
-        return {'draft': self.name, 'temporary': 'true' if self._is_temporary else None}
+        """The parameters that send a write to this draft, once it is open."""
+        return {'draft': self.name, 'draft-id': self.id}
 
     def share(self) -> None:
         """Prepares for writes of other processes."""
@@ -76,8 +76,11 @@ class Draft:
         self._read_journal()
         if self.id is not None or self.dataset is None:
             return
-        await self.connection.call_once(form_request(self.dataset, {'': None}, self.query))
-        record = (self.dataset, (await self._stored()).get('id', 0))
+        request = form_request(self.dataset, {'': None}, {'draft': self.name, 'temporary': 'true'})
+        summary = (await self.connection.call_once(request)).lines()[-1]
+        if 'draft_id' not in summary:
+            raise self.gone()
+        record = (self.dataset, summary['draft_id'])
         if self.journal:
             try:
                 self.journal.append(record)
@@ -102,7 +105,7 @@ class Draft:
         """Splits the paths of a write, and checks that they are all in this draft's dataset."""
         if '' in paths:
             raise OSError(errno.EINVAL, 'a path must begin with the name of a dataset')
-        if self._is_temporary is None:
+        if not self._is_bound:
             await self._bind(split_utf8(paths[0])[0])
         # One request for each directory.
         await each(self._split, {path.rpartition('/')[0]: path for path in paths}.values())
@@ -150,11 +153,6 @@ class Draft:
         """For an exclusive creation that has stored nothing."""
         del self._created[location]
 
-    async def confirm_write(self) -> None:
-        """Another process than the committing one cannot see the transaction end, so it checks after each write."""
-        if self.is_joined:
-            await self._stored()
-
     async def commit(self) -> int | None:
         """Returns the dataset's newest version afterwards, or `None` if nothing was written."""
         self.has_ended = True
@@ -169,11 +167,6 @@ class Draft:
         self._identify(records)
         if self.id is None:
             return None
-        # The service would commit it, but only the commit acknowledges these writes.
-        if (await self._stored())['health'] == 'unavailable':
-            raise OSError(
-                errno.EIO, 'nothing was committed, because disks or servers with the written data have failed'
-            )
         if self._if_version is not None or not self._created:
             return await self._send_commit(self._if_version)
         deadline = time.monotonic() + self.connection.retry_for
@@ -196,8 +189,7 @@ class Draft:
                 await self.connection.call(request, CLEANUP_SECONDS)
             except OSError as error:
                 if code_of(error) not in ('draft-not-found', 'pin-not-found'):
-                    advice = 'it will expire' if self._is_temporary else 'remove it with ingest-cli draft discard'
-                    log.warning('cannot discard the draft %s of %s; %s: %s', self.name, dataset, advice, error)
+                    log.warning('cannot discard the draft %s of %s; it will expire: %s', self.name, dataset, error)
 
     async def _split(self, path: str) -> Location:
         """Only the service knows where a dataset's name ends, because the name can contain slashes."""
@@ -229,7 +221,7 @@ class Draft:
             raise VersionConflictError(f"the newest version of '{dataset}' is {newest}, not {self._if_version}")
         self._read_journal()
         self._require_dataset(dataset)
-        self._is_temporary = target.get('temporary_drafts', False)
+        self._is_bound = True
         self._remember(path, target)
 
     def _require_dataset(self, dataset: str) -> None:
@@ -237,14 +229,6 @@ class Draft:
         if dataset != self.dataset:
             message = f"a call or transaction changes one dataset, but this one has '{self.dataset}' and '{dataset}'"
             raise OSError(errno.EXDEV, message)
-
-    async def _stored(self) -> dict[str, Any]:
-        """The service's description of the draft, which must still be the same one."""
-        with contextlib.suppress(VersionNotFoundError):
-            for draft in (await self.connection.call(Request('GET', '/drafts', {'name': self.dataset}))).lines():
-                if draft['name'] == self.name and self.id in (None, draft.get('id', 0)):
-                    return draft
-        raise self.gone()
 
     def _read_journal(self) -> None:
         """Learns whether another process has created the draft."""
@@ -283,9 +267,8 @@ class Draft:
         return version
 
     async def _send_commit(self, if_version: int | None) -> int | None:
-        query = {'name': self.dataset, 'draft': self.name, 'message': self._message, 'if-version': if_version}
-        headers = {'If-Match': f'"{self.id}"'} if self.id else {}
-        (edit,) = (await self.connection.call_once(Request('POST', '/drafts/commit', query, headers))).lines()
+        query = {**self.query, 'name': self.dataset, 'message': self._message, 'if-version': if_version}
+        (edit,) = (await self.connection.call_once(Request('POST', '/drafts/commit', query))).lines()
         report_warning(edit)
         self.connection.seen.names.add(edit['dataset'])
         return edit.get('version')
