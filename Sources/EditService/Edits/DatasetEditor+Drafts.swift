@@ -217,6 +217,19 @@ extension DatasetEditor {
         document.removed = result.removedCount
         return EditOutcome(document: document)
     }
+
+    /// Fails early if the draft that the destination names by ID has ended.
+    package func checkDraftIdentity(of destination: EditDestination) async throws {
+        guard let identity = destination.conditions.draftIdentity else { return }
+        // Another peer may have just created the draft.
+        for level in [ReadLevel.applied, .linearizable] {
+            let draft = try await peer.driver.read(level) {
+                $0.draft(writtenWith: destination.options)?.identity
+            }
+            if draft == identity { return }
+        }
+        throw DatasetEditError.draftEnded(dataset: destination.name, draft: destination.draft ?? "")
+    }
 }
 
 extension DraftView {

@@ -200,7 +200,7 @@ struct EditRoutes: Sendable {
 }
 
 extension EditParameters.Kind {
-    fileprivate var safeguards: Safeguard.Declaration {
+    fileprivate var safeguards: Route.Safeguards {
         switch self {
         case .remove, .commit: [.ifVersion, .draftID, .ifMatch]
         case .move: [.ifVersion, .draftID, .ifMatch, .ifNoneMatch]

@@ -57,7 +57,7 @@ struct Route: Sendable {
     let label: String
     let handler: @Sendable (APICall) async throws -> Response
     /// A request other than a GET, HEAD or OPTIONS is refused if it has any other safeguard.
-    private(set) var safeguards: Safeguard.Declaration = []
+    private(set) var safeguards: Safeguards = []
 
     /// By default a read is `current` and served with stale state; a write is `onMiss` and is
     /// served only when the peer is ready.
@@ -80,7 +80,7 @@ struct Route: Sendable {
     }
 
     /// Declares the conditions and checksums that the handler checks.
-    func honouring(_ safeguards: Safeguard.Declaration) -> Route {
+    func honouring(_ safeguards: Safeguards) -> Route {
         var route = self
         route.safeguards = safeguards
         return route

@@ -10,35 +10,10 @@ struct SafeguardError: CodedError {
 /// A header or parameter with which a sender restricts a write. A route honours it or refuses the
 /// request (RFC 0050).
 struct Safeguard: Sendable {
-    /// The safeguards that a route honours. `APIResponder` refuses all others before the handler runs.
-    struct Declaration: OptionSet, Sendable {
-        let rawValue: Int
-
-        static let ifMatch = Declaration(rawValue: 1 << 0)
-        static let ifNoneMatch = Declaration(rawValue: 1 << 1)
-        static let ifVersion = Declaration(rawValue: 1 << 2)
-        static let ifAbsent = Declaration(rawValue: 1 << 3)
-        static let draftID = Declaration(rawValue: 1 << 4)
-        static let checksums = Declaration(rawValue: 1 << 5)
-        static let length = Declaration(rawValue: 1 << 6)
-        /// The request belongs to a resumable upload.
-        static let resumption = Declaration(rawValue: 1 << 7)
-        static let offset = Declaration(rawValue: 1 << 8)
-
-        /// A form or an archive in one request, on any route.
-        static let tree: Declaration = [.ifVersion, .ifAbsent, .draftID, .checksums, .length]
-        /// A PUT of one file.
-        static let file = tree.union([.ifMatch, .ifNoneMatch])
-        /// `POST /uploads`.
-        static let opening: Declaration = [.ifVersion, .ifAbsent, .draftID, .length, .resumption]
-        /// `PATCH /uploads/ID`.
-        static let append: Declaration = [.length, .resumption, .offset]
-    }
-
     /// A final `*` stands for any ending.
     let names: [String]
     /// What a route must declare; `nil` if none can honour it.
-    var requirement: Declaration?
+    var requirement: Route.Safeguards?
     /// Whether the value only states that the request has the whole content.
     var isTrivial: @Sendable (String) -> Bool = { _ in false }
     /// What to do after a refusal.
@@ -99,7 +74,7 @@ struct Safeguard: Sendable {
     ]
 
     /// Refuses a request that declares something which its route would ignore.
-    static func check(_ call: APICall, honouring declared: Declaration) throws {
+    static func check(_ call: APICall, honouring declared: Route.Safeguards) throws {
         let headers = call.request.headers
         for field in headers {
             // RFC 9110, section 13.1.4, gives If-Match precedence.
@@ -134,7 +109,7 @@ struct Safeguard: Sendable {
         }
     }
 
-    private func check(_ name: String, _ value: String, against declared: Declaration)
+    private func check(_ name: String, _ value: String, against declared: Route.Safeguards)
         throws(SafeguardError)
     {
         if let requirement, declared.contains(requirement) { return }
@@ -159,7 +134,7 @@ struct Safeguard: Sendable {
     }
 
     /// HTTP/1.0 clients may end a body by closing the connection, which reads as an empty body.
-    private static func checkFraming(_ headers: HTTPFields, of declared: Declaration)
+    private static func checkFraming(_ headers: HTTPFields, of declared: Route.Safeguards)
         throws(SafeguardError)
     {
         let isComplete = headers[.uploadComplete].map(UploadFields.isTrue) == true

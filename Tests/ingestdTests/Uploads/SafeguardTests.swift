@@ -6,7 +6,7 @@ import Testing
 
 struct SafeguardTests {
     private struct UploadRoute {
-        let kind: Safeguard.Declaration
+        let kind: Route.Safeguards
         let method: HTTPRequest.Method
         let target: String
         var headers: HTTPFields = [:]
@@ -101,6 +101,37 @@ struct SafeguardTests {
         }
     }
 
+    @Test func anUnknownAlgorithmIsSkippedWhereverItAppears() throws {
+        let unknown = "crc32c=:AAAAAA==:"
+        let sha512 = "sha-512=:\(String(repeating: "A", count: 86))==:"
+        func isAccepted(_ headers: [String], trailers: [String] = []) -> Bool {
+            func fields(_ values: [String]) -> HTTPFields {
+                HTTPFields(values.map { HTTPField(name: .init("Content-Digest")!, value: $0) })
+            }
+            var head = fields(headers)
+            head[.init("Trailer")!] = trailers.isEmpty ? nil : "Content-Digest"
+            let result = Result {
+                let content = try DeclaredContent(headers: head)
+                Array("text".utf8).withUnsafeBytes(content.append)
+                try content.verify(trailers: fields(trailers))
+            }
+            return if case .success = result { true } else { false }
+        }
+        for (digest, isRight) in [(Self.sha256OfText, true), (Self.wrongSHA256, false)] {
+            let known = "sha-256=:\(digest):"
+            for lines in [["\(unknown), \(known)"], [unknown, known], [known, unknown]] {
+                #expect(isAccepted(lines) == isRight, "\(lines)")
+                #expect(isAccepted([], trailers: lines) == isRight, "\(lines)")
+            }
+            #expect(isAccepted([unknown], trailers: [known]) == isRight)
+            #expect(isAccepted([known], trailers: [unknown]) == isRight)
+            // Only SHA-256 is computed for a trailer.
+            #expect(isAccepted([], trailers: ["\(known), \(sha512)"]) == isRight)
+        }
+        #expect(!isAccepted([unknown]) && !isAccepted([unknown], trailers: [unknown]))
+        #expect(!isAccepted([], trailers: [sha512]))
+    }
+
     @Test(arguments: ["", "?draft=job"])
     func conditionsCompareTheTagOfARead(query: String) async throws {
         try await InProcessAPI.run { api in
@@ -127,7 +158,7 @@ struct SafeguardTests {
         try await InProcessAPI.run { api in
             let right = "Content-MD5: \(Self.md5OfText)"
             let wrong = ["Digest: sha-256=\(Self.wrongSHA256)", "Content-Range: bytes 4-7/8"]
-            for target in ["/add/set/", "/add?name=set"] {
+            for target in ["/add/set/", "/add?name=other"] {
                 for field in wrong + [right] {
                     let reply = try await api.send(
                         .post, target, headers: Self.formType, body: form(field))

@@ -1,8 +1,6 @@
 import DatasetEditing
 import IngestAPI
 import Multiformats
-import PeerRuntime
-import Pinset
 
 /// What the sender of an edit requires of its dataset, besides the newest version's number.
 ///
@@ -43,20 +41,5 @@ extension DraftView {
     func check(_ condition: EntryCondition, at path: EditPath) async throws {
         let found = try await entry(at: path)
         try condition.check("\(path)", exists: found != nil, cid: found?.entry?.cid)
-    }
-}
-
-extension DatasetEditor {
-    /// Fails early if the draft that the destination names by ID has ended.
-    package func checkDraftIdentity(of destination: EditDestination) async throws {
-        guard let identity = destination.conditions.draftIdentity else { return }
-        // Another peer may have just created the draft.
-        for level in [ReadLevel.applied, .linearizable] {
-            let draft = try await peer.driver.read(level) {
-                $0.draft(writtenWith: destination.options)?.identity
-            }
-            if draft == identity { return }
-        }
-        throw DatasetEditError.draftEnded(dataset: destination.name, draft: destination.draft ?? "")
     }
 }
