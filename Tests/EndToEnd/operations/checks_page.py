@@ -210,7 +210,7 @@ def a_dropped_folder_is_uploaded_browsed_and_downloaded(bench):
     for name, content in files.items():
         (folder / name).write_bytes(content)
     with bench.daemon() as daemon, open_browser(bench) as page:
-        root = Client(bench, daemon.api).add('--only-hash', '--hidden', folder)
+        root = Client(bench, daemon.api).add('--only-hash', folder)
         page.open(daemon.api.url + '/ui/')
         page.expect_text('#datasets', 'No datasets yet')
         page.drop(folder)

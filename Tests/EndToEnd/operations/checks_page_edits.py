@@ -11,7 +11,8 @@ from operations.checks_page_actions import await_closed_dialog, confirm
 from operations.checks_page_datasets import add_version
 from standing import DISK_FAULTS, expects_errors
 
-ADMIN, LAB, READER, OTHER = (f'the-token-of-{name}' for name in ('the-admin', 'the-lab', 'a-reader', 'another-team'))
+ADMIN, LAB, MANAGER, READER, OTHER = (
+    f'the-token-of-{name}' for name in ('the-admin', 'the-lab', 'its-manager', 'a-reader', 'another-team'))
 FILES = {'notes.txt': b'notes', 'raw/a.csv': b'a', 'raw/b #1.csv': b'b', 'raw/2026/c.csv': b'c'}
 
 
@@ -21,6 +22,7 @@ def team_page(bench):
     (tokens := bench.directory / 'tokens').touch(0o600)
     tokens.write_text(
         f'{ADMIN} admin\n{OTHER} read,ingest owner=other\n'
+        f'{MANAGER} read,ingest,manage owner=lab dataset=lab-* quota=8MiB\n'
         f'{LAB} read,ingest owner=lab dataset=lab-* quota=8MiB\n{READER} read owner=lab dataset=lab-* quota=8MiB\n')
     disks = ','.join(str(bench.directory / f'disk{number}') for number in range(2))
     for disk in disks.split(','):
@@ -158,18 +160,39 @@ def replacing_and_other_redundancy_are_explicit(bench):
         page.click('#action-confirm')
         expect_version(page, api, 3, {'only.txt': b'only'})
 
-        for number, closes, replicas in (4, True, 2), (5, False, 1):
-            page.expect_text('#upload-status', 'Stored as')
-            page.drop(local_file(bench, 'only.txt', b'%d' % number))
+        def upload_one_replica(content, *, closes_options=False):
+            page.drop(local_file(bench, 'only.txt', content))
             page.expect_text('#upload-effect', 'Already there')
             page.click('#upload-advanced summary')
             page.expect_text('#upload-redundancy', 'As the dataset (2 replicas)')
             page.click('#upload-redundancy option:nth-child(2)')
             page.picture('advanced-options')
-            if closes:
+            if closes_options:
                 page.click('#upload-advanced summary')
             page.click('#upload-start')
-            expect_version(page, api, number, {'only.txt': b'%d' % number}, replicas)
+
+        page.expect_text('#upload-status', 'Stored as')
+        upload_one_replica(b'4', closes_options=True)
+        page.expect_text('#upload-status', 'Stored as')
+        expect_version(page, api, 4, {'only.txt': b'4'})
+        upload_one_replica(b'5')
+        page.expect_text('#upload-status', 'would lower the redundancy', 'manage')
+        expect_version(page, api, 4, {'only.txt': b'4'})
+
+        page.click('#sign-out')
+        page.expect_text('#summary', 'Sign in')
+        page.press('#token', MANAGER, 'ENTER')
+        page.expect_text('#files', 'only.txt')
+        upload_one_replica(b'5')
+        expect_version(page, api, 5, {'only.txt': b'5'}, replicas=1)
+
+        # The confirmation also covers a replacement that leaves no content.
+        page.expect_text('#upload-status', 'Stored as')
+        page.drop(local_file(bench, 'only.txt', b''))
+        page.expect_text('#upload-effect', 'Already there')
+        page.click('#upload-replace')
+        page.click('#action-confirm')
+        expect_version(page, api, 6, {'only.txt': b''}, replicas=1)
 
 
 @expects_errors(DISK_FAULTS)
