@@ -8,7 +8,7 @@ class Refused(CheckFailed):
 
     def __init__(self, request, response):
         super().__init__(f'{request}: {response}')
-        self.status = response.status
+        self.status, self.body = response.status, response.body
 
 
 def successful(request, response):

@@ -40,11 +40,17 @@ def identities(tree):
     return {key: file.identity for key, file in tree.items()}
 
 
+def _identity(file):
+    return file and file.identity
+
+
 class Dataset:
     def __init__(self):
         # By number: the tree of each live version, and that tree with its amendments.
         self.versions, self.amended = {}, {}
         self.drafts = {LIVE: {}, JOB: {}}
+        # By key, the identity that the newest version had when the job wrote there.
+        self._bases = {}
         self._last_number = 0
 
     @property
@@ -59,6 +65,28 @@ class Dataset:
             elif key in tree and tree[key].identity == change.file.identity:
                 tree[key] = change.file
         return {key: file for key, file in tree.items() if file}
+
+    def stage(self, draft, key, file):
+        """`None` deletes the key."""
+        self.drafts[draft][key] = file
+        if draft == JOB:
+            self._bases[key] = _identity(self.current.get(key))
+
+    def writes(self, draft):
+        """The files that a draft puts, with `None` for those that it deletes."""
+        return {key: change for key, change in self.drafts[draft].items() if not isinstance(change, Amendment)}
+
+    def hides(self, writes):
+        """Whether a pending object would hide one of these writes to the versions (RFC 0058)."""
+        pending = self.writes(LIVE)
+        return any(_identity(pending[key]) != _identity(writes[key]) for key in pending.keys() & writes.keys())
+
+    @property
+    def job_conflicts(self):
+        return any(
+            _identity(self.current.get(key)) not in (self._bases[key], _identity(file))
+            for key, file in self.writes(JOB).items()
+        )
 
     def amend(self, draft, key, fields):
         file = self.view(draft)[key].but(fields=fields, is_bare=False)

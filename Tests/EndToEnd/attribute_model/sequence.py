@@ -7,7 +7,8 @@ import time
 import urllib.parse
 
 from attribute_model.model import JOB, LIVE, Amendment, Dataset, File, identities
-from calls import call, successful
+from calls import Refused, call, successful
+from client import DONE, PARTIAL, REFUSED
 from daemon import CheckFailed, eventually, expect
 from s3_requests import etag_of, metadata_of
 from wire import query
@@ -93,7 +94,7 @@ class Sequence:
         if not (key := self._existing(self._model.view(draft))):
             return False
         self._origin.s3.request('DELETE', f'{self._bucket(draft)}/{key}')
-        self._model.drafts[draft][key] = None
+        self._model.stage(draft, key, None)
 
     def tag(self):
         draft = self._draft()
@@ -120,7 +121,7 @@ class Sequence:
             return False
         headers = {'x-amz-copy-source': f'{self._name}--{number}/{key}'}
         self._origin.s3.request('PUT', f'{self._bucket(draft)}/{target}', headers=headers)
-        self._model.drafts[draft][target] = File(tree[key].content, fields=tree[key].fields)
+        self._model.stage(draft, target, File(tree[key].content, fields=tree[key].fields))
 
     def commit(self):
         draft, is_new_version = self._draft(), self._note(self._random.random() < 0.2)
@@ -151,22 +152,23 @@ class Sequence:
         key, target = self._existing(self._model.current), self._key()
         if key in (None, target):
             return False
-        self._edit('move', to=target, **{'from': key})
-        self._model.move(key, target)
+        if self._edit({key: None, target: self._model.current[key]}, 'move', to=target, **{'from': key}):
+            self._model.move(key, target)
 
     def copy(self):
         number, target = self._note(self._random.choice([None, max(self._model.versions), self._number()])), self._key()
         tree = self._model.versions[number] if number else self._model.current
         if not (key := self._existing(tree)):
             return False
-        self._edit('copy', to=target, **{'from': f'{self._name}{f"@{number}" if number else ""}/{key}'})
-        self._model.write(target, tree[key])
+        source = f'{self._name}{f"@{number}" if number else ""}/{key}'
+        if self._edit({target: tree[key]}, 'copy', to=target, **{'from': source}):
+            self._model.write(target, tree[key])
 
     def remove(self):
         if not (key := self._existing(self._model.current)):
             return False
-        self._edit('remove', path=key)
-        self._model.edit({other: file for other, file in self._model.current.items() if other != key})
+        if self._edit({key: None}, 'remove', path=key):
+            self._model.edit({other: file for other, file in self._model.current.items() if other != key})
 
     def withdraw(self):
         if len(self._model.versions) < 2:
@@ -179,8 +181,11 @@ class Sequence:
         self._roll_back_to(self._number())
 
     def _roll_back_to(self, number):
-        self._origin.client.run('pin', 'add', '--name', self._name, f'{self._name}@{number}')
-        self._model.edit(self._model.versions[number])
+        is_hidden = self._model.hides(dict.fromkeys(self._model.current) | self._model.versions[number])
+        words = 'pin', 'add', '--name', self._name, f'{self._name}@{number}'
+        self._origin.client.run(*words, status=REFUSED if is_hidden else DONE)
+        if not is_hidden:
+            self._model.edit(self._model.versions[number])
 
     # Imports and mirrors
 
@@ -189,6 +194,9 @@ class Sequence:
             old, new = self._objects.get(key) or self._model.current.get(key), self._file()
             self._objects[key] = new.but(content=old.content) if old and self._random.random() < 0.7 else new
             self._source.store(f'{self._name}/{self._note(key)}', self._objects[key])
+        # Which of these keys the import writes depends on what its last run has recorded.
+        if self._model.writes(LIVE).keys() & self._objects.keys():
+            self._commit(LIVE, False)
         api, target = self._origin.api, query('/imports', name=self._name, target='/')
         job = successful(target, api.request('POST', target, body=f's3://b/{self._name}/'.encode())).json['id']
         states = ('done', 'failed', 'incomplete')
@@ -198,7 +206,8 @@ class Sequence:
 
     def mirror(self):
         words = 'mirror', self._name, '--from', self._origin.api.url, '--to', self._copy.api.url
-        warnings, shown = self._origin.client.run(*words)[1], self._read(self._copy, self._name)
+        status = PARTIAL if self._model.drafts[LIVE] else (DONE, PARTIAL) if self._has_diverged else DONE
+        warnings, shown = self._origin.client.run(*words, status=status)[1], self._read(self._copy, self._name)
         expected = dict(self._model.current)
         for key, (identity, tags) in list(self._mirror_tags.items()):
             if key not in expected or expected[key].identity != identity:
@@ -284,22 +293,39 @@ class Sequence:
 
     def _write(self, draft, key, file):
         self._origin.s3.request('PUT', f'{self._bucket(draft)}/{key}', headers=_headers(file), body=file.content)
-        self._model.drafts[draft][key] = file
+        self._model.stage(draft, key, file)
 
     def _commit(self, draft, is_new_version):
         options = {'new_version': 'true'} if is_new_version else {}
-        call(self._origin.api, 'POST', '/drafts/commit', name=self._name, draft=draft, **options)
-        self._model.commit(draft, is_new_version)
+
+        def send():
+            call(self._origin.api, 'POST', '/drafts/commit', name=self._name, draft=draft, **options)
+
+        if draft == JOB and self._model.job_conflicts:
+            _expect_refusal('commit-conflict', send)
+            options['overwrite'] = 'true'
+        if self._write_version(self._model.writes(JOB) if draft == JOB else {}, send):
+            self._model.commit(draft, is_new_version)
 
     def _put(self, key, content, mtime):
         target = query('/add', name=self._name, target=key, **({'mtime': mtime} if mtime else {}))
         body = b'--b\r\nContent-Disposition: form-data; name="file"; filename="f"\r\n\r\n%s\r\n--b--\r\n' % content
         headers = [('Content-Type', 'multipart/form-data; boundary=b')]
-        successful(target, self._origin.api.request('POST', target, headers, body))
-        self._model.write(key, File(content, mtime, is_bare=True))
+        file, api = File(content, mtime, is_bare=True), self._origin.api
+        if self._write_version({key: file}, lambda: successful(target, api.request('POST', target, headers, body))):
+            self._model.write(key, file)
 
-    def _edit(self, verb, **parameters):
-        call(self._origin.api, 'POST', '/edits/' + verb, name=self._name, **parameters)
+    def _edit(self, writes, verb, **parameters):
+        api = self._origin.api
+        return self._write_version(writes, lambda: call(api, 'POST', '/edits/' + verb, name=self._name, **parameters))
+
+    def _write_version(self, writes, send):
+        """Returns whether the request succeeds, which it must unless a pending object would hide it."""
+        if self._note(self._model.hides(writes)):
+            _expect_refusal('uncommitted-objects', send)
+            return False
+        send()
+        return True
 
     def _bucket(self, draft):
         return self._name if draft == LIVE else f'{self._name}_draft_{draft}'
@@ -331,6 +357,15 @@ class Sequence:
     def _file(self):
         names = self._random.sample(['note', 'x', 'y'], self._random.randint(0, 2))
         return File(self._content(), fields={name: self._value() for name in names})
+
+
+def _expect_refusal(code, send):
+    try:
+        send()
+    except Refused as refusal:
+        expect(refusal.status == 409 and code.encode() in refusal.body, 'the refusal is not %s: %s', code, refusal)
+    else:
+        raise CheckFailed(f'a request has succeeded instead of getting {code}')
 
 
 def _shown(tree):

@@ -35,17 +35,16 @@ def empty_standard_input_is_reported_or_refused(bench):
             expect(numbers(client, name) == [2, 1], 'the empty file was not stored')
 
 
-def writers_are_told_about_a_draft_that_overrides_them(bench):
+def a_commit_replaces_a_later_write_only_with_overwrite(bench):
     tree = write(bench.directory / 'tree', {'f': b'1', 'g': b'2'})
     with bench.daemon() as daemon:
         client = Client(bench, daemon.api)
         client.run('put', tree, 'set')
         expect(client.run('put', '-Q', '--draft', 'd', tree / 'g', 'set/f')[1] == '', 'a notice for a draft write')
-        for words in (
-                ['put', tree / 'f', 'set/h'], ['rm', 'set/f'], ['mv', 'set/g', 'set/f'], ['cp', 'set/f', 'set/g'],
-                ['add', '--name', 'set', tree], ['pin', 'add', '--name', 'set', 'set@2']):
-            expect_notice(client, "warning: 'set' has uncommitted changes in the draft 'd'", *words)
-        root = client.run('commit', '-Q', '--if-pending', '--draft', 'd', 'set')[0]
+        expect(client.run('rm', '-Q', 'set/f')[1] == '', 'a notice for an edit')
+        expect_notice(client, "at 'f' since the draft 'd'", 'commit', '--draft', 'd', 'set', status=REFUSED)
+        root = client.run('commit', '-Q', '--if-pending', '--overwrite', '--draft', 'd', 'set')[0]
+        expect(client.run('cat', 'set/f')[0] == '2', 'the draft has not won')
         expect_notice(client, '--if-pending', 'commit', 'set', status=REFUSED)
         expect(client.run('commit', '-Q', '--if-pending', 'set') == (root, ''), 'a repeated commit differs')
         client.run('commit', '--if-pending', '--if-version', 1, 'set', status=REFUSED)
@@ -140,9 +139,9 @@ def a_mirror_keeps_what_was_written_at_the_destination(bench):
         right.run('put', file, 'set/right')
         expect_notice(left, 'the destination is ahead', *forward)
         left.run('put', file, 'set/left')
-        expect_notice(left, 'would be kept', *forward, '--dry-run')
+        expect_notice(left, 'would be kept', *forward, '--dry-run', status=PARTIAL)
         expect(tags(right) == [[], []], 'the destination has changed: %s', tags(right))
-        expect_notice(left, "warning: 'set' has changed on both sides", *forward)
+        expect_notice(left, "warning: 'set' has changed on both sides", *forward, status=PARTIAL)
         for words in back, forward, back:
             left.run(*words)
         expect(tags(right) == [[], ['mirror-conflict-2'], []], 'the destination has %s', tags(right))
@@ -198,7 +197,7 @@ def a_put_follows_a_rename_while_it_reads_its_input(bench):
 
 
 CHECKS = [
-    empty_standard_input_is_reported_or_refused, writers_are_told_about_a_draft_that_overrides_them,
+    empty_standard_input_is_reported_or_refused, a_commit_replaces_a_later_write_only_with_overwrite,
     mistaken_names_are_reported, a_comma_in_a_pattern_is_reported_and_grants_nothing,
     a_conditional_upload_survives_a_lost_response, a_conditional_add_of_several_paths_can_be_repeated,
     a_mirror_keeps_what_was_written_at_the_destination, the_lost_files_of_a_draft_are_listed,

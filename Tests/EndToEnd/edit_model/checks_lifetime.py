@@ -76,9 +76,12 @@ class Lifetime:
         steps = [step for step in self._ordinary if step not in faulty or released_version() >= 5]
         if released_version() < 8:
             steps.remove(teams.upload_in_one_request)
+        service = self.sequence.comparison.service
+        service.orders_writes = released_version() >= 10
         for step in self._random.choices(steps, [self._ordinary[step] for step in steps], k=RELEASE_STEP_COUNT):
             self.sequence.perform(step)
         self.sequence.perform(self._healed(self._maintenance.upgrade))
+        self.sequence.comparison.begin_ordering()
 
     def take_named_steps(self, names):
         steps = {step.__name__: step for step in self._weights}

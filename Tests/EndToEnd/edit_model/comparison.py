@@ -1,6 +1,9 @@
 """Compares the daemons with the model, and records the results of writes in the model."""
+import dataclasses
+
+from calls import Refused
 from cluster import expect_in_time
-from daemon import expect
+from daemon import CheckFailed, expect
 from edit_model.disks import is_traceable
 from edit_model.inputs import is_bulk
 from edit_model.model import Version, applied, attributes_of, option_of
@@ -133,6 +136,42 @@ class Comparison:
                 return f'shard {shard["number"]} of {root} has {shard["peers"]}, but needs {redundancy.description}'
         return None
 
+    # The order of writes
+
+    def begin_ordering(self):
+        """After an upgrade. The drafts of the previous release have recorded no basis."""
+        self.service.orders_writes = True
+        for dataset in self.datasets:
+            for changes in dataset.drafts.values():
+                changes[:] = [dataclasses.replace(change, basis=None) for change in changes]
+
+    def make_way(self, dataset, paths):
+        """Commits the objects that may hide a new version at these paths. Returns whether there were any."""
+        if not dataset.may_hide(paths):
+            return False
+        self.service.change('POST', '/drafts/commit', name=dataset.name, draft='s3')
+        self.record_commit(dataset, 's3')
+        return True
+
+    def prepare_commit(self, dataset, draft):
+        """Returns the parameters with which the commit of a draft must succeed."""
+        parameters = {'name': dataset.name, 'draft': draft}
+        if draft != 's3':
+            self.make_way(dataset, [change.path for change in dataset.drafts[draft]])
+        if not (self.service.orders_writes and dataset.may_conflict(draft)):
+            return parameters
+        if dataset.conflicts(draft):
+            self.expect_refusal('commit-conflict', '/drafts/commit', **parameters)
+        return parameters | {'overwrite': 'true'}
+
+    def expect_refusal(self, code, path, /, **parameters):
+        try:
+            self.service.change('POST', path, **parameters)
+        except Refused as refusal:
+            expect(refusal.status == 409 and code.encode() in refusal.body, 'the refusal is not %s: %s', code, refusal)
+        else:
+            raise CheckFailed(f'{path} {parameters} has succeeded instead of getting {code}')
+
     # Acknowledged writes. `minimum` replaces the dataset's redundancy if that changed during the write.
 
     def record_version(self, dataset, tree, option=None, minimum=None):
@@ -153,7 +192,9 @@ class Comparison:
 
     def record_edit(self, dataset, draft, changes, minimum=None):
         if draft:
-            dataset.drafts.setdefault(draft, []).extend(changes)
+            tree = dataset.view()
+            dataset.drafts.setdefault(draft, []).extend(
+                dataclasses.replace(change, basis=(dataset.newest.root, tree.get(change.path))) for change in changes)
         else:
             self.record_version(dataset, applied(changes, dataset.view()), option_of(changes), minimum)
 

@@ -33,6 +33,7 @@ class HeldWrites:
 
     def add(self, dataset):
         tree = without_attributes(dataset.view()) | {self._inputs.file_path(): self._inputs.new_content()}
+        self._comparison.make_way(dataset, tree)
         # The CID options of the client.
         options = {'profile': 'unixfs-v1-2025', 'chunker': f'size-{self._inputs.chunk_bytes}'}
         return HeldWrite(
@@ -41,6 +42,8 @@ class HeldWrites:
 
     def put(self, dataset, **parameters):
         change = Change(self._inputs.file_path(), self._inputs.new_content())
+        if 'draft' not in parameters:
+            self._comparison.make_way(dataset, [change.path])
         finish = self._hold_form({'file': change.content}, name=dataset.name, target=change.path, **parameters)
         return HeldWrite(finish, self._recorder(dataset, parameters.get('draft'), change))
 
@@ -50,6 +53,8 @@ class HeldWrites:
     def resumable_put(self, dataset):
         change, draft = Change(self._inputs.file_path(), self._inputs.new_content()), self._inputs.draft()
         parameters = {'draft': draft} if draft else {}
+        if not draft:
+            self._comparison.make_way(dataset, [change.path])
         upload = Resumable(self._service.endpoint(), name=dataset.name, target=change.path, **parameters)
         half = len(change.content) // 2
         successful('the first half', upload.patch(0, change.content[:half]))

@@ -33,6 +33,8 @@ class Change:
     attributes: Attributes | None = None
     # The option of the request.
     redundancy: Redundancy | None = None
+    # In a draft: the root of the newest version at the write, and its content at the path.
+    basis: tuple | None = None
 
 
 @dataclasses.dataclass
@@ -96,6 +98,32 @@ class Dataset:
         old = self.view()
         kept = [path for path, data in tree.items() if old.get(path) == data and not attributes_of(data)]
         return tree | {path: old[path] for path in kept}
+
+    def may_hide(self, paths):
+        """Whether an object may be pending at one of the paths. Empty directories can matter too, so this is coarse."""
+        tops = {path.partition('/')[0] for path in paths}
+        return any(change.path.partition('/')[0] in tops for change in self.drafts.get('s3', []))
+
+    def hides(self, changes):
+        """Whether an object is certainly pending where the changes put other content."""
+        pending = applied(self.drafts.get('s3', []), {})
+        committed = self.view()
+        # The model keeps a new tag as a write of the committed content.
+        return any(
+            pending.get(change.path) not in (None, change.content, committed.get(change.path))
+            for change in changes if change.content is not None)
+
+    def may_conflict(self, draft):
+        """Whether a version has changed beneath a write of the draft."""
+        roots = {change.basis[0] for change in self.drafts[draft] if change.basis}
+        return draft != 's3' and bool(roots - {self.newest.root})
+
+    def conflicts(self, draft):
+        """Whether a file that the draft writes has certainly changed since."""
+        last, current = {change.path: change for change in self.drafts[draft]}, self.view()
+        return self.may_conflict(draft) and any(
+            change.basis and change.content is not None and current.get(path) not in (change.basis[1], change.content)
+            and not any(path.startswith(other + '/') for other in last) for path, change in last.items())
 
     def commit(self, draft, count=None):
         """Takes the first `count` changes from a draft, or all. Returns the resulting tree and redundancy option."""

@@ -13,6 +13,9 @@ from daemon import eventually, expect
 from datasets.checks_edits import put
 from edit_model.advice import WAIT
 from edit_model.faults import start_all
+from protection.files import FileWatch, Rewrites
+from protection.holdings import Holdings, folders_of
+from protection.tolerances import Tolerance
 
 FILE_COUNT = 32
 # A rebalance ignores differences of 5 %, so the fullest disk is given this use.
@@ -38,6 +41,7 @@ class Moves:
             self.drain_during_outage,
             self.convert_during_outage,
             self.compact_during_outage,
+            self.write_during_outage,
         ]
 
     # Rebalances
@@ -153,6 +157,24 @@ class Moves:
                 self._service.cli('compact', '--all', status=(DONE, PARTIAL))
             self._sequence.management.compact()
         return f'compact without {absent.name}'
+
+    def write_during_outage(self, _):
+        """The survey sees no single file, so a `FileWatch` follows those that the new writes could displace."""
+        absent, name = self._random.choice(self._installation.peers), self._sequence.inputs.new_name('rewritten')
+        self._sequence.comparison.other_names.add(name)
+        holdings = Holdings(lambda: folders_of(self._installation.peers))
+        watch = FileWatch(holdings, Tolerance(disks=2, servers=1, zones=0))
+        rewrites = Rewrites(self._service, name, watch, self._random)
+        self._judges.await_health()
+        rewrites.store()
+        with self._outage(absent):
+            rewrites.merge_draft()
+            rewrites.add_and_prune_duplicates()
+        self._judges.await_health()
+        self._judges.await_idleness()
+        watch.expect_kept('the repair')
+        self._service.change('DELETE', f'/catalog/{name}', keep_for='none')
+        return f'merge a draft and prune duplicates without {absent.name}'
 
     # Situations
 

@@ -70,6 +70,7 @@ class Races:
     def swap_during_edit(self, dataset):
         """An edit without a body changes the dataset that had the name when it began, or finds nothing to edit."""
         other = self._management.other_dataset(dataset)
+        self._comparison.make_way(dataset, dataset.view())
         if not (paths := sorted(path for path in dataset.view().keys() - other.view().keys() if not is_bulk(path))):
             return None
         path = self._random.choice(paths)
@@ -87,9 +88,10 @@ class Races:
         if not dataset.drafts:
             return None
         draft = self._random.choice(sorted(dataset.drafts))
+        parameters = self._comparison.prepare_commit(dataset, draft)
         before = option_of(dataset.drafts[draft]) or dataset.redundancy
         after = self._inputs.other_redundancy(dataset.redundancy)
-        with in_background(self._service.change, 'POST', '/drafts/commit', name=dataset.name, draft=draft) as commit:
+        with in_background(self._service.change, 'POST', '/drafts/commit', **parameters) as commit:
             time.sleep(self._random.random() * 0.1)
             self._service.change('POST', '/catalog/' + dataset.name, **after.parameters)
         commit.result()

@@ -18,11 +18,6 @@ from s3_requests import S3Client, etag_of, etag_of_parts, metadata_headers
 from trees import read_tree, synchronize
 
 
-def expect_draft_warning(dataset, error):
-    """A draft overrides the version that a command has created."""
-    expect('uncommitted changes' in error or not any(dataset.drafts.values()), 'no warning of a draft: %r', error)
-
-
 class Teams:
     def __init__(self, sequence, installation, bucket):
         self._sequence, self._installation, self._bucket = sequence, installation, bucket
@@ -41,9 +36,11 @@ class Teams:
     def upload_in_one_request(self, dataset):
         """A tar stream and then a file, through `/add/NAME/PATH`."""
         folder, files = self._new_files()
+        self._comparison.make_way(dataset, [folder])
         self._service.upload('POST', f'/add/{dataset.name}/{folder}?format=tar', _pack('tar', files))
         self._comparison.record_edit(dataset, None, [Change(folder + name, data) for name, data in files.items()])
         path, content = self._inputs.file_path(), bytes(self._inputs.new_content())
+        self._comparison.make_way(dataset, [path])
         self._service.upload('PUT', f'/add/{dataset.name}/{path}', content)
         self._comparison.record_edit(dataset, None, [Change(path, content)])
         self._comparison.expect_stored({path: content}, dataset.redundancy)
@@ -78,8 +75,8 @@ class Teams:
         folder, files = self._new_files()
         kind = self._random.choice(['tar', 'zip'])
         (archive := self._bench.directory / f'archive.{kind}').write_bytes(_pack(kind, files))
-        _, error = self._service.cli('put', '--format', kind, archive, f'{dataset.name}/{folder[:-1]}')
-        expect_draft_warning(dataset, error)
+        self._comparison.make_way(dataset, [folder])
+        self._service.cli('put', '--format', kind, archive, f'{dataset.name}/{folder[:-1]}')
         self._comparison.record_edit(dataset, None, [Change(folder + name, data) for name, data in files.items()])
         return f'put a {kind} archive into {dataset.name}/{folder}'
 
@@ -110,9 +107,9 @@ class Teams:
     def _import(self, source, dataset, folder, changes):
         """The repetition must change nothing."""
         words = ['--delete'] * self._inputs.chance(0.3)
+        self._comparison.make_way(dataset, [folder])
         for _ in range(self._random.randint(1, 2)):
-            _, error = self._service.cli('import', *words, source, f'{dataset.name}/{folder[:-1]}')
-            expect_draft_warning(dataset, error)
+            self._service.cli('import', *words, source, f'{dataset.name}/{folder[:-1]}')
             self._comparison.record_edit(dataset, None, [Change(folder[:-1])] * len(words) + changes)
         self._comparison.expect_bucket(dataset, [changes[0].path] * (changes[0].path in dataset.view('s3')))
         return f'import {words} {source} into {dataset.name}/{folder}'
@@ -200,6 +197,9 @@ class Teams:
         """A standby gets the newest version and a write, which returns with a failback."""
         if dataset.live[-1] != dataset.last_number:
             return None
+        if 's3' in dataset.drafts:
+            self._service.change('POST', '/drafts/commit', name=dataset.name, draft='s3')
+            self._comparison.record_commit(dataset, 's3')
         main, change = self._service.endpoint().api, Change(self._inputs.file_path(), self._inputs.new_content())
         client, token = Client(self._bench, main), self._installation.token_file
         with self._bench.daemon() as standby:

@@ -47,6 +47,8 @@ class Writes:
         *others, new = (f'f{self._random.randrange(4)}' for _ in range(self._random.randint(1, 3)))
         files |= {name: self._inputs.content() for name in others} | {new: self._inputs.new_content()}
         words = ['--draft', draft] * bool(draft) + (option.flags if option else [])
+        if not draft:
+            self._comparison.make_way(dataset, [folder])
         self._service.cli('put', *words, synchronize(self._sources / 'put', files), f'{dataset.name}/{folder[:-1]}')
         changes = [Change(folder + name, bytes(content), redundancy=option) for name, content in files.items()]
         self._comparison.record_edit(dataset, draft, changes)
@@ -56,6 +58,7 @@ class Writes:
     def _add(self, dataset, tree, option, *words):
         source = synchronize(self._sources / str(self._comparison.datasets.index(dataset)), tree)
         words += ('--chunker', f'size-{self._inputs.chunk_bytes}', *(option.flags if option else ()))
+        self._comparison.make_way(dataset, [*tree, *dataset.view()])
         self._service.cli('add', '--name', dataset.name, *words, source)
         self._comparison.record_version(dataset, without_attributes(tree), option)
 
@@ -88,13 +91,18 @@ class Writes:
         if not dataset.drafts:
             return None
         draft = self._random.choice(sorted(dataset.drafts))
-        self._service.change('POST', '/drafts/commit', name=dataset.name, draft=draft)
+        self._service.change('POST', '/drafts/commit', **self._comparison.prepare_commit(dataset, draft))
         self._comparison.record_commit(dataset, draft)
         self._comparison.expect_bucket(dataset)
         return f'commit {dataset.name} draft={draft}'
 
     def _edit(self, verb, dataset, draft, changes, **parameters):
         parameters |= {'draft': draft} if draft else {}
+        if not draft and dataset.hides(changes) and self._service.orders_writes:
+            self._comparison.expect_refusal('uncommitted-objects', '/edits/' + verb, name=dataset.name, **parameters)
+        # The commit can change the source, so the operation is chosen again.
+        if not draft and self._comparison.make_way(dataset, [change.path for change in changes]):
+            return f'commit {dataset.name} draft=s3, and {getattr(self, verb)(dataset)}'
         self._service.change('POST', '/edits/' + verb, name=dataset.name, **parameters)
         self._comparison.record_edit(dataset, draft, changes)
         return f'{verb} {dataset.name} {parameters}'

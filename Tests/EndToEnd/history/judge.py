@@ -21,8 +21,8 @@ def apply_freezes(history, site, freezes):
                 operation.end = min(operation.end, freeze.end)
 
 
-def expect_linearizable(history):
-    for key in *OBJECT_KEYS, JOB_KEY:
+def expect_linearizable(history, keys=(*OBJECT_KEYS, JOB_KEY)):
+    for key in keys:
         operations = [operation for operation in history if operation.key == key]
         if culprit := find_violation(operations):
             related = [

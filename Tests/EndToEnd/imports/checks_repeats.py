@@ -266,6 +266,30 @@ def an_import_replaces_no_directory_that_was_put_meanwhile(bench):
         expect(client.run('cat', 'set/x/data')[0] == '1', 'the directory is gone')
 
 
+@expects_errors('an import has failed')
+@mark('ci')
+def an_import_replaces_a_newer_write_only_with_overwrite(bench):
+    mine = synchronize(bench.directory / 'mine', {'x': b'mine'})
+    with Source({}) as source, bench.daemon(environment=settings(bench, source.url, 's3://b')) as daemon:
+        client = Importer(bench, daemon)
+        hold(source, 'x')
+
+        def start_and_overtake(name, *options):
+            source.files = {'x': b'theirs'}
+            source.released.clear()
+            source.fetched()
+            job = client.detach(*options, 's3://b/', name)
+            eventually(source.fetched, 'the import fetches nothing')
+            client.run('put', mine, name)
+            source.released.set()
+            return job
+
+        error = client.watch(start_and_overtake('kept'), status=REFUSED)['error']
+        expect("at 'x'" in error and client.run('cat', 'kept/x')[0] == 'mine', 'the import ends with: %s', error)
+        client.watch(start_and_overtake('replaced', '--overwrite'))
+        expect(client.run('cat', 'replaced/x')[0] == 'theirs', 'the import has not won')
+
+
 @expects_errors(CORRUPTION, 'an import has failed')
 @mark('ci')
 def an_import_fails_if_it_has_lost_fetched_data(bench):
@@ -373,6 +397,7 @@ def the_length_in_a_head_response_truncates_no_file(bench):
 
 
 CHECKS = [
+    an_import_replaces_a_newer_write_only_with_overwrite,
     an_import_without_changes_protects_the_version_as_an_add_does,
     an_import_fails_if_its_unchanged_files_were_removed_meanwhile, an_archive_replaces_no_directory_with_a_file,
     an_import_replaces_no_directory_that_was_put_meanwhile, an_import_fails_if_it_has_lost_fetched_data,

@@ -34,6 +34,12 @@ class Changes:
         self._api, self._client, self._s3, self._random = daemon.api, client, s3, bench.random
         self._source, self._numbers = bench.directory / 'source', itertools.count()
 
+    def make_way(self, operation):
+        """A new version is refused where an uncommitted object would hide it."""
+        writers = self.add, self.put, self.put_through_a_draft, self.move, self.copy, self.roll_back
+        if operation in writers and self._api.get_lines('/drafts'):
+            call(self._api, 'POST', '/drafts/commit', name='set', draft='s3')
+
     def add(self):
         tree = self._tree() if self._versions() else {path: self._content() for path in PATHS}
         tree |= {path: self._content() for path in self._random.sample(PATHS, 2)}
@@ -119,6 +125,7 @@ def sync_tools_download_exactly_the_bucket_after_every_change(bench):
             nonlocal last_second
             # LastModified has whole seconds, as on Amazon S3.
             eventually(lambda: int(time.time()) > last_second, 'the clock stands')
+            changes.make_way(operation)
             if operation() is False:
                 return False
             last_second = int(time.time())
