@@ -35,6 +35,7 @@ struct UploadStepTests {
         let steps: [ErrorCode: UploadStep] = [
             .versionConflict: .abortAndFail(.cannotCommit),
             .typeConflict: .abortAndFail(.cannotCommit),
+            .wouldReplace: .abortAndFail(.cannotCommit),
             .noSpace: .continueWithOneStream, .quotaExceeded: .continueWithOneStream,
             .shardUnreadable: .continueUpload, .baseBlockMissing: .continueUpload,
             .pinNotFound: .continueUpload, .uploadGone: .continueUpload,

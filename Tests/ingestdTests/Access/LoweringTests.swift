@@ -79,7 +79,7 @@ import Testing
     @Test func anUploadThatWasOpenedBeforeARaiseDoesNotUndoIt() async throws {
         try await run { api, _ in
             let writer = try await Team(api, query: "scopes=ingest&name=lab")
-            let upload = try await writer.open("name=data&replication=2")
+            let upload = try await writer.open("name=data&replication=2&replace=true")
             try await api.perform(.post, "/catalog/data?replication=3", as: "manager")
             expectRefusal(try await writer.append([1], to: upload, isLast: true), upload)
             #expect(try await claims(api) == ["3 replicas", "3 replicas"])

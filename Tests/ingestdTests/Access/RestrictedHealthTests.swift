@@ -83,7 +83,7 @@ import Testing
 
     @Test func rejectedUploadsAreReported() async throws {
         try await run { api in
-            _ = try await Team(api).open("name=private")
+            _ = try await Team(api).open("name=private-upload")
             let peer = api.daemon.peer
             try await peer.driver.perform(.setCapacity(peer.id, byteCount: 1000))
             try await peer.driver.perform(.setMode(.readOnly, isOn: true))

@@ -101,7 +101,7 @@ struct TokenFileTests {
 
             try await write("# two tokens", "\(InProcessAPI.token("read")) read", bare + options)
             for route in api.responder.table.routes where !route.scopes.isEmpty {
-                let path = route.label.replacing(/\{\w+\}/, with: "x")
+                let path = route.pattern.label.replacing(/\{\w+\}/, with: "x")
                 let reply = try await api.send(route.method, path, as: "bare")
                 #expect(reply.status == 403, "\(route.method) \(path)")
             }
