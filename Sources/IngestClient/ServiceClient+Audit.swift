@@ -11,13 +11,6 @@ extension ServiceClient {
             QueryItem(name: "limit", value: "\(AuditParameters.maximumLimit)"),
             QueryItem(name: "after", value: id ?? ""),
         ]
-        do {
-            return try decoded(await call(request(.GET, "/audit", filter + paging)).bytes)
-        } catch let error as ClientError where error.errorCode == .pathUnknown {
-            throw ClientError.refused(
-                ErrorDocument(
-                    .upgradeRequired, "the daemon at \(address) has no audit trail; upgrade ingestd"
-                ))
-        }
+        return try decoded(await call(request(.GET, "/audit", filter + paging)).bytes)
     }
 }

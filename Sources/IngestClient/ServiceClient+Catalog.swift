@@ -23,7 +23,6 @@ package enum ReferenceScope: String, Sendable {
 /// Calls on datasets. A `version` is a number, a tag or `latest`, and an `undoWindow` is a duration
 /// such as `24h`, or `nil` to delete immediately.
 extension ServiceClient {
-    /// - Throws: `pathUnknown` if the daemon predates this route.
     package func resolve(
         _ reference: String, owner: String?, allowingPath: Bool = false,
         in scope: ReferenceScope = .pinned
@@ -153,14 +152,8 @@ extension ServiceClient {
         // Without an owner, the caller's own dataset of that name would get the version.
         let dataset = DatasetAddress(version.pin.name, owner: version.pin.owner ?? "none")
         let source = Self.items(["rollback": "\(version.version)"])
-        do {
-            return try await addVersion(
-                root: version.pin.root, to: dataset, options: options + source)
-        } catch let error as ClientError where error.errorCode == .badParameter {
-            // Releases up to 0.8.0 reject the parameter. They take the attributes of the newest
-            // version that has this root.
-            return try await addVersion(root: version.pin.root, to: dataset, options: options)
-        }
+        return try await addVersion(
+            root: version.pin.root, to: dataset, options: options + source)
     }
 
     package func removeVersion(
@@ -246,9 +239,4 @@ extension ServiceClient {
         }
         return "/catalog/" + ([dataset.name] + below).map { escaped($0) }.joined(separator: "/")
     }
-}
-
-extension ClientError {
-    /// Whether the daemon, or the active cluster version, predates numbered versions.
-    package var lacksDatasets: Bool { [.pathUnknown, .upgradeRequired].contains(errorCode) }
 }

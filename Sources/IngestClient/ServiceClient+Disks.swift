@@ -3,14 +3,7 @@ import IngestAPI
 extension ServiceClient {
     /// The disks of all peers.
     package func disks() async throws -> [DiskDocument] {
-        do {
-            return try await page(APIPath.disks).values
-        } catch let error as ClientError where error.errorCode == .pathUnknown {
-            throw ClientError.refused(
-                ErrorDocument(
-                    .upgradeRequired,
-                    "the daemon at \(address) is too old to have disks; use `ingest-cli peers`"))
-        }
+        try await page(APIPath.disks).values
     }
 
     package func setDraining(disk id: String, _ isDraining: Bool) async throws {
@@ -18,24 +11,14 @@ extension ServiceClient {
         _ = try await call(request(isDraining ? .POST : .DELETE, path))
     }
 
-    /// What the data on a disk survives with and without it; `nil` if the daemon is too old to tell.
-    package func drainOutlook(disk id: String) async throws -> DrainDocument? {
-        try await drainOutlook(at: APIPath.disk(escaped(id)) + "/drain")
+    /// What the data on a disk survives with and without it.
+    package func drainOutlook(disk id: String) async throws -> DrainDocument {
+        try await get(APIPath.disk(escaped(id)) + "/drain")
     }
 
     /// The same for all disks of a peer.
-    package func drainOutlook(peer id: String) async throws -> DrainDocument? {
-        try await drainOutlook(at: APIPath.drain(escaped(id)))
-    }
-
-    private func drainOutlook(at path: String) async throws -> DrainDocument? {
-        do {
-            return try await get(path) as DrainDocument
-        } catch let error as ClientError
-            where error.errorCode == .pathUnknown || error.errorCode == .methodNotAllowed
-        {
-            return nil
-        }
+    package func drainOutlook(peer id: String) async throws -> DrainDocument {
+        try await get(APIPath.drain(escaped(id)))
     }
 
     static func removalQuery(acceptingLoss: Bool, acceptingWeaker: Bool) -> [QueryItem] {

@@ -29,12 +29,7 @@ extension ServiceClient {
             "source": "\(name)@\(number)", "source-owner": source?.owner,
             "rollback": isRollback ? "true" : nil,
         ])
-        do {
-            return try await startFetch(root, options: options + items)
-        } catch let error as ClientError where error.errorCode == .badParameter {
-            // Releases up to 0.3.0 reject the parameter.
-            return try await startFetch(root, options: options)
-        }
+        return try await startFetch(root, options: options + items)
     }
 
     package func fetchJob(_ id: String) async throws -> FetchDocument {

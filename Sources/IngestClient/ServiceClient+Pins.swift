@@ -65,14 +65,12 @@ extension ServiceClient {
         }
     }
 
-    /// Every version and plain pin with a root, including removed ones; `nil` if the daemon
-    /// predates the route or has no claims yet.
+    /// Every version and plain pin with a root, including removed ones; `nil` if it has
+    /// none, like a shard.
     package func claims(on root: String) async throws -> [ClaimDocument]? {
         do {
             return try await page(APIPath.claims(on: try Self.component(root))).values
-        } catch let error as ClientError
-            where [.pathUnknown, .pinNotFound].contains(error.errorCode)
-        {
+        } catch let error as ClientError where error.errorCode == .pinNotFound {
             return nil
         }
     }
@@ -82,17 +80,10 @@ extension ServiceClient {
         _ root: String, owner: String?, isImmediate: Bool, sparesLive: Bool, takesAll: Bool
     ) async throws -> [ClaimDocument] {
         let removal = sparesLive ? "removed" : isImmediate ? "immediate" : "undoable"
-        do {
-            return try await page(
-                APIPath.claims(on: try Self.component(root)),
-                Self.items(["removal": removal, "owner": owner]) + Self.items(all: takesAll)
-            ).values
-        } catch let error as ClientError where error.errorCode == .pathUnknown {
-            throw ClientError.refused(
-                ErrorDocument(
-                    .upgradeRequired,
-                    "the daemon cannot preview a removal; upgrade it. Nothing was removed"))
-        }
+        return try await page(
+            APIPath.claims(on: try Self.component(root)),
+            Self.items(["removal": removal, "owner": owner]) + Self.items(all: takesAll)
+        ).values
     }
 
     /// Sends a removal with its undo window.
@@ -101,14 +92,7 @@ extension ServiceClient {
     func removing<Value>(
         keepingFor duration: String?, _ send: ([QueryItem]) async throws -> Value
     ) async throws -> Value {
-        do {
-            return try await send([
-                QueryItem(name: KeepFor.name, value: duration ?? KeepFor.immediate)
-            ])
-        } catch let error as ClientError where duration == nil && error.errorCode == .badParameter {
-            // Releases up to 0.5.0 refuse the value, and delete immediately without the parameter.
-            return try await send([])
-        }
+        try await send([QueryItem(name: KeepFor.name, value: duration ?? KeepFor.immediate)])
     }
 
     /// - Returns: The pin, and whether the service reported that there was nothing to restore.

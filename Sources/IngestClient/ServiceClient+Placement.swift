@@ -19,16 +19,11 @@ extension ServiceClient {
         guard root != reference else { return shared }
         let own = ShardSource(
             path: APIPath.shardTable(of: escaped(reference)), query: Self.items(["owner": owner]))
-        do {
-            let layout = try await shardTable(own, numbers: 0...0).clusterDAG
-            return try await shardTable(shared, numbers: 0...0).clusterDAG == layout ? shared : own
-        } catch ClientError.refused(let document) where document.status == 400 {
-            // An older daemon accepts only CIDs here.
-            return shared
-        }
+        let layout = try await shardTable(own, numbers: 0...0).clusterDAG
+        return try await shardTable(shared, numbers: 0...0).clusterDAG == layout ? shared : own
     }
 
-    /// - Parameter numbers: `nil` for all. Release 0.1.0 ignores it.
+    /// - Parameter numbers: `nil` for all.
     package func shardTable(_ source: ShardSource, numbers: ClosedRange<Int>? = nil) async throws
         -> ShardTable
     {
@@ -56,9 +51,7 @@ extension ServiceClient {
     package func shardTable(ofDraft draft: String, of dataset: DatasetAddress) async throws
         -> ShardTable
     {
-        try await requiringSupport {
-            try await get(APIPath.draftShards, Self.items(draft, of: dataset))
-        }
+        try await get(APIPath.draftShards, Self.items(draft, of: dataset))
     }
 
     /// The shards of a root with the given numbers.
@@ -68,7 +61,7 @@ extension ServiceClient {
     }
 
     package func placement(in root: CID, path: [[UInt8]]) async throws -> FilePlacement {
-        try await requiringSupport { try await get(Self.target("placement", root, path)) }
+        try await get(Self.target("placement", root, path))
     }
 
     /// Streams the unreadable files below a path. A truncated response is an error.
@@ -98,9 +91,8 @@ extension ServiceClient {
         _ body: (UnavailableFile) throws -> Void
     ) async throws {
         let failed = peers.isEmpty ? "" : "&without=" + escaped(peers.joined(separator: ","))
-        let response = try await requiringSupport {
-            try await execute(request(.GET, target + failed + (onlyLost ? "&lost=true" : "")))
-        }
+        let response = try await execute(
+            request(.GET, target + failed + (onlyLost ? "&lost=true" : "")))
         var pieces = response.body.makeAsyncIterator()
         var partial: [UInt8] = []
         while true {
@@ -132,23 +124,6 @@ extension ServiceClient {
         }
     }
 
-    /// An older daemon takes these paths for a pin request with the wrong method.
-    private func requiringSupport<Value>(_ body: () async throws -> Value) async throws -> Value {
-        do {
-            return try await body()
-        } catch ClientError.refused(let document) where document.status == 405 {
-            throw ClientError.refused(
-                ErrorDocument(
-                    .upgradeRequired,
-                    "the daemon at \(address) is too old to locate files; upgrade it"))
-        } catch ClientError.refused(let document) where document.refuses(parameter: "lost") {
-            throw ClientError.refused(
-                ErrorDocument(
-                    .upgradeRequired,
-                    "the daemon at \(address) is too old to tell which files are lost; upgrade it"))
-        }
-    }
-
     private static func target(_ resource: String, _ root: CID, _ path: [[UInt8]]) -> String {
         let names = path.map { escaped($0) }.joined(separator: "/")
         return "\(APIPath.pin(of: root.description))/\(resource)?path=\(names)"
@@ -158,9 +133,4 @@ extension ServiceClient {
 private struct ShardsChanged: Error, CustomStringConvertible {
     let description =
         "a compaction or a new version replaced the shards while they were listed; run the command again"
-}
-
-extension ErrorDocument {
-    /// Whether the daemon does not know a parameter, which only the message shows.
-    func refuses(parameter name: String) -> Bool { message.contains("parameter '\(name)'") }
 }

@@ -140,7 +140,7 @@ extension ServiceClient {
         }
     }
 
-    /// Restarts the lease of an upload. Releases up to 0.6.0 only describe it.
+    /// Restarts the lease of an upload.
     ///
     /// - Returns: Its status, and the lease if it has been renewed.
     func renewLease(of id: String) async throws -> (status: UploadStatus, lease: Duration?) {

@@ -69,7 +69,7 @@ struct DoctorCommand: AsyncParsableCommand {
         problems: [String], conclusion: String
     ) {
         do {
-            let health = try await client.requireHealthReport(
+            let health = try await client.healthReport(
                 inServerTerms: Console.shared.outputIsTerminal && !service.isJSON)
             try report(health.headline)
             health.printNotes()
@@ -84,7 +84,7 @@ struct DoctorCommand: AsyncParsableCommand {
         }
     }
 
-    /// For a token without the read scope, and for a restricted one on a daemon up to 0.8.0.
+    /// For a token without the read scope.
     private func problemsWithoutReport(_ client: ServiceClient) async throws -> [String] {
         var problems: [String] = []
         do {

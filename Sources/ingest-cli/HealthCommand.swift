@@ -30,7 +30,7 @@ struct HealthCommand: AsyncParsableCommand {
         func run() async throws {
             let isForPeople = Console.shared.outputIsTerminal && !service.isJSON
             let report = try await service.withClient {
-                try await $0.requireHealthReport(inServerTerms: isForPeople)
+                try await $0.healthReport(inServerTerms: isForPeople)
             }
             for issue in report.issues where service.isJSON {
                 try service.report(
@@ -120,17 +120,9 @@ extension HealthReport.Issue {
 extension ServiceClient {
     /// Warns if a drain of this peer, or of one of its disks, cannot finish.
     func warnOfStalledDrain(on peer: String) async throws {
-        for issue in try await healthReport()?.issues ?? []
+        for issue in try await healthReport().issues
         where issue.code == "drain_stalled" && issue.peers.contains(peer) {
             Console.shared.warn("\(issue.message); \(issue.remedy)")
         }
-    }
-
-    func requireHealthReport(inServerTerms: Bool = false) async throws -> HealthReport {
-        if let report = try await healthReport(inServerTerms: inServerTerms) { return report }
-        throw CommandOutcome(
-            .refused,
-            "the daemon at \(address) is too old to report its health; upgrade it, select an "
-                + "upgraded server with --api, or use the ingest-cli that came with it")
     }
 }

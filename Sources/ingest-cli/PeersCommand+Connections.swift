@@ -27,7 +27,7 @@ extension PeersCommand {
         }
 
         func run() async throws {
-            let connections = try await service.withClient(Self.load)
+            let connections = try await service.withClient { try await $0.connections() }
             if service.isJSON {
                 try Console.shared.printLine(JSONBody.encode(connections))
             } else {
@@ -36,17 +36,6 @@ extension PeersCommand {
                 try lines.forEach(Console.shared.printLine)
             }
             guard connections.connected else { throw CommandOutcome(.partial, nil) }
-        }
-
-        private static func load(from client: ServiceClient) async throws -> ConnectionsDocument {
-            do {
-                return try await client.connections()
-            } catch let error as ClientError where error.errorCode == .pathUnknown {
-                throw CommandOutcome(
-                    .refused,
-                    "the daemon at \(client.address) is too old to probe connections; upgrade it, "
-                        + "or select an upgraded server with --api")
-            }
         }
     }
 }

@@ -68,7 +68,7 @@ struct PeersCommand: AsyncParsableCommand {
                 let outlook = try await client.drainOutlook(peer: peer)
                 try await client.removePeer(
                     peer, acceptingLoss: acceptLoss, acceptingWeaker: acceptWeaker)
-                outlook?.warnIfWeaker(without: member.peer)
+                outlook.warnIfWeaker(without: member.peer)
             }
             Console.notify(
                 "that server still has its data and the cluster secret; erase its disks, or rotate "
@@ -94,7 +94,7 @@ struct PeersCommand: AsyncParsableCommand {
             try await member.perform("draining") { client, peer in
                 let outlook = try await client.drainOutlook(peer: peer)
                 try await client.setDraining(peer, true)
-                outlook?.announce(drainOf: member.peer)
+                outlook.announce(drainOf: member.peer)
                 try await client.warnOfStalledDrain(on: peer)
             }
         }

@@ -51,11 +51,7 @@ struct ReceiptCommand: AsyncParsableCommand {
         private func resolve(with client: ServiceClient) async throws -> ResolutionDocument {
             // Text that is not a CID is a name.
             if !root.isEmpty, (try? CID(root)) == nil {
-                do {
-                    return try await client.resolve(root, owner: rootOptions.owner)
-                } catch let error as ClientError where error.errorCode == .pathUnknown {
-                    // An older daemon has no version to name.
-                }
+                return try await client.resolve(root, owner: rootOptions.owner)
             }
             let cid = try await client.resolveRoot(root, owner: rootOptions.owner)
             return ResolutionDocument(root: cid.description)

@@ -16,9 +16,7 @@ struct WorkersCommand: AsyncParsableCommand {
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func run() async throws {
-        guard let workers = try await service.withOnePeer({ try await $0.workers() }) else {
-            throw CommandOutcome(.refused, "this daemon does not report its workers; upgrade it")
-        }
+        let workers = try await service.withOnePeer { try await $0.workers() }
         if service.isJSON {
             for worker in workers { try Console.shared.printLine(JSONBody.encode(worker)) }
             return

@@ -115,7 +115,7 @@ struct DatasetCommandTests {
 
     @Test func versionsKeepsTheFieldsOfTheRootBesideTheNumber() throws {
         let version = version()
-        let line = try JSONBody.encode(ListedVersion(pin: version.pin, numbered: version))
+        let line = try JSONBody.encode(ListedVersion(listed: version))
         #expect(try JSONBody.decode(DatasetDocument.self, from: line).root == Self.root)
         #expect(String(decoding: line, as: UTF8.self).contains("\"version\":7"))
     }
@@ -123,8 +123,7 @@ struct DatasetCommandTests {
     @Test func aMessageCannotControlTheTerminal() {
         var version = version()
         version.message = "a\nb\u{1b}[2J"
-        let lines = VersionsCommand.table([ListedVersion(pin: version.pin, numbered: version)])
-            .lines
+        let lines = VersionsCommand.table([version]).lines
         #expect(lines[1].hasPrefix(Self.root) && lines[1].hasSuffix("a\\u000ab\\u001b[2J"))
     }
 

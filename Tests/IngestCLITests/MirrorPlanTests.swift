@@ -59,7 +59,6 @@ struct MirrorPlanTests {
         private mutating func store(_ pin: MirroredPin, as number: Int) {
             var copy = pin
             (copy.version.number, copy.tags) = (number, [])
-            if !dataset.isNumbered { dataset.live.removeAll { $0.root == pin.root } }
             dataset.removed.removeAll { $0.number == number }
             dataset.live = (dataset.live + [copy]).sorted { $0.number < $1.number }
             let unused = dataset.skipped.joined() + (0..<number).filter { $0 > dataset.lastNumber }
@@ -231,15 +230,5 @@ struct MirrorPlanTests {
         replica.mirror(source)
         for index in source.indices { replica.dataset.live[index].version.createdAt = .zero }
         #expect(replica.mirror(source) == 0)
-    }
-
-    @Test(arguments: ["a1 b2 a3", "a3", "a1"])
-    func aDestinationWithoutNumbersGetsTheNewestVersionLast(source: String) throws {
-        var replica = Replica()
-        replica.dataset.isNumbered = false
-        replica.mirror(try history("a1 b2"))
-        #expect(replica.mirror(try history(source)) == 1)
-        #expect(replica.dataset.live.map(\.name) == ["b", "a"])
-        #expect(replica.mirror(try history(source)) == 0)
     }
 }

@@ -13,14 +13,4 @@ struct MessageReaderTests {
         let error = ClientError.refused(ErrorDocument(problem.code, problem.message))
         #expect(FailureKind(error) == .datasetGone)
     }
-
-    @Test func anUnknownParameterIsRecognized() throws {
-        let thrown = #expect(throws: Problem.self) {
-            try UnavailableFiles.check(
-                [QueryItem(name: "lost", value: "true")], accepting: ["path"])
-        }
-        let problem = try #require(thrown)
-        let document = ErrorDocument(problem.code, problem.message)
-        #expect(document.refuses(parameter: "lost") && !document.refuses(parameter: "path"))
-    }
 }

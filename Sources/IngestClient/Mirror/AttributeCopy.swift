@@ -10,9 +10,6 @@ struct AttributeCopy {
     /// transferred.
     private var base: (source: Int, destination: Int)?
 
-    /// False once the destination has refused a merge, which needs cluster version 6.
-    private(set) var merges = true
-
     init(to destination: MirrorDestination) { self.destination = destination }
 
     /// Takes note of a version that the destination has.
@@ -45,11 +42,7 @@ struct AttributeCopy {
             pin.hasSourceAttributes && copy.hasProvisionalAttributes
             && copy.attributes != pin.attributes
         if isMissing, !destination.isDryRun {
-            if try await merge(pin, into: step.number, base: base) == nil {
-                try await destination.retrying { [self] in
-                    _ = try await transfer(pin, to: step.number, base: base)
-                }
-            }
+            try await merge(pin, into: step.number, base: base)
             copy.attributes = pin.attributes
         }
         note(pin, copy: copy)
@@ -58,36 +51,17 @@ struct AttributeCopy {
         }
         if destination.isDryRun { return isMissing || pin.hasLaterAmendment(than: copy) }
         let own = base?.source == pin.number ? base : nil
-        if let merge = try await merge(pin, into: step.number, base: own, amendedAt: pin.amendedAt)
-        {
-            return isMissing || merge.changed > 0
-        }
-        if copy.amendedAt != nil {
-            destination.context.notify(
-                "warning: the destination needs cluster version 6 to merge the attributes of "
-                    + "\(pin.name), so the side with the later change wins")
-        }
-        guard pin.hasLaterAmendment(than: copy) else { return isMissing }
-        try await amend(step.number, like: pin)
-        return true
+        let merge = try await merge(pin, into: step.number, base: own, amendedAt: pin.amendedAt)
+        return isMissing || merge.changed > 0
     }
 
-    /// - Returns: `nil` if the destination cannot merge.
-    private mutating func merge(
+    @discardableResult
+    private func merge(
         _ pin: MirroredPin, into number: Int, base: (source: Int, destination: Int)?,
         amendedAt: WallTime? = nil
-    ) async throws -> AttributeMergeDocument? {
-        guard merges else { return nil }
-        let response: [UInt8]
-        do {
-            response = try await destination.retrying { [self] in
-                try await transfer(pin, to: number, base: base, amendedAt: amendedAt, merging: true)
-            }
-        } catch let error as ClientError
-            where [.badParameter, .upgradeRequired].contains(error.errorCode)
-        {
-            merges = false
-            return nil
+    ) async throws -> AttributeMergeDocument {
+        let response = try await destination.retrying {
+            try await transfer(pin, to: number, base: base, amendedAt: amendedAt)
         }
         let merge = try JSONBody.decode(AttributeMergeDocument.self, from: response)
         if merge.conflicts > 0 {
@@ -100,23 +74,9 @@ struct AttributeCopy {
         return merge
     }
 
-    private func amend(_ number: Int, like pin: MirroredPin) async throws {
-        do {
-            try await destination.retrying {
-                _ = try await transfer(pin, to: number, base: base, amendedAt: pin.amendedAt)
-            }
-        } catch let error as ClientError
-            where [.badParameter, .upgradeRequired].contains(error.errorCode)
-        {
-            destination.context.notify(
-                "the latest change of the attributes of \(pin.name) is not mirrored, because the "
-                    + "destination needs cluster version 5: \(error.cause)")
-        }
-    }
-
     private func transfer(
         _ pin: MirroredPin, to number: Int, base: (source: Int, destination: Int)?,
-        amendedAt: WallTime? = nil, merging: Bool = false
+        amendedAt: WallTime?
     ) async throws -> [UInt8] {
         func request(
             _ method: HTTPMethod, of client: ServiceClient, _ dataset: DatasetAddress, number: Int,
@@ -134,9 +94,7 @@ struct AttributeCopy {
                 ServiceClient.items(["amended": amendedAt.map { _ in "true" }])))
         var upload = try request(
             .PUT, of: client, DatasetAddress(pin.name), number: number, base: base?.destination,
-            ServiceClient.items([
-                "amended-at": amendedAt?.description, "merge": merging ? "true" : nil,
-            ]))
+            ServiceClient.items(["amended-at": amendedAt?.description, "merge": "true"]))
         upload.body = .stream(download.body, length: .unknown)
         return try await client.call(upload).bytes
     }
@@ -147,7 +105,7 @@ extension MirroredPin {
     fileprivate var hasSourceAttributes: Bool { attributes != nil && version.number != nil }
 
     /// Whether an edit has changed only its attributes, and the other copy has not seen that.
-    func hasLaterAmendment(than other: MirroredPin) -> Bool {
+    fileprivate func hasLaterAmendment(than other: MirroredPin) -> Bool {
         guard let time = amendedAt, amendedAttributes != other.amendedAttributes else {
             return false
         }

@@ -14,8 +14,6 @@ struct MirrorComparison {
         case removedAtSource
         /// It was made at the destination.
         case own
-        /// The source lacks it, and one side has no numbers that could tell why.
-        case unknown
     }
 
     let source: MirrorHistory
@@ -31,12 +29,10 @@ struct MirrorComparison {
         copies = Dictionary(grouping: destination.live + destination.removed, by: \.root.asV1)
     }
 
-    var isNumbered: Bool { source.isNumbered && destination.isNumbered }
-
     /// Whether a version at the destination stands for one at the source.
     func isCopy(_ copy: MirroredPin, of pin: MirroredPin) -> Bool {
         guard copy.root.asV1 == pin.root.asV1 else { return false }
-        guard destination.isNumbered, let number = pin.version.number else { return true }
+        guard let number = pin.version.number else { return true }
         let time = copy.version.createdAt
         if time == pin.version.createdAt { return true }
         // An earlier release, or a destination with a slower clock, has recorded another time.
@@ -49,19 +45,18 @@ struct MirrorComparison {
         if source.live.contains(where: { found.contains($0.number) && isCopy(version, of: $0) }) {
             return .shared
         }
-        guard isNumbered else { return .unknown }
         return !found.isEmpty || mayBeCopyOfDeletedVersion(version) ? .removedAtSource : .own
     }
 
     /// Whether the destination has the source's newest version, and has moved on from it.
     var isDestinationAhead: Bool {
-        guard isNumbered, let theirs = source.live.last, let newest = destination.live.last,
+        guard let theirs = source.live.last, let newest = destination.live.last,
             !isCopy(newest, of: theirs),
             copies(of: theirs).contains(where: { $0.number < newest.number })
         else { return false }
         switch origin(of: newest) {
         case .own: return true
-        case .removedAtSource, .unknown: return false
+        case .removedAtSource: return false
         case .shared:
             // The sides disagree about the order. If both yielded, concurrent runs would never settle.
             return theirs.number <= destination.lastNumber
@@ -77,7 +72,7 @@ struct MirrorComparison {
     private func originals(of version: MirroredPin) -> [MirroredPin] {
         originals[version.root.asV1]?.filter { pin in
             guard isCopy(version, of: pin) else { return false }
-            return !isNumbered || pin.version.createdAt == version.version.createdAt
+            return pin.version.createdAt == version.version.createdAt
                 || copies(of: pin).allSatisfy { $0.number >= version.number }
         } ?? []
     }

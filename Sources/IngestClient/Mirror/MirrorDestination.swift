@@ -9,8 +9,6 @@ struct MirrorDestination {
     let context: UploadContext
     /// The redundancy and shard size of new pins.
     let storage: AddParameters
-    let hasCatalog: Bool
-    let acceptsTotals: Bool
     let isDryRun: Bool
     /// The roots that a dry run has reported as copied.
     var planned: Set<CID> = []
@@ -21,12 +19,7 @@ struct MirrorDestination {
 
     /// The token's own dataset.
     func history(named name: String) async throws -> MirrorHistory {
-        guard hasCatalog else {
-            var pins = try await retrying { try await client.mirroredPins(named: name, owner: nil) }
-            for index in pins.indices { pins[index].version.number = index + 1 }
-            return MirrorHistory(live: pins, lastNumber: pins.count, isNumbered: false)
-        }
-        return try await retrying {
+        try await retrying {
             guard let entry = try await client.ownDataset(named: name) else {
                 return MirrorHistory()
             }
@@ -40,10 +33,6 @@ struct MirrorDestination {
         let reference = "\(newest.name)@\(newest.number)"
         switch origin {
         case .shared, .removedAtSource: break
-        case .unknown:
-            context.notify(
-                "warning: the source does not have \(newest.root), which was the newest version "
-                    + "of '\(newest.name)' at the destination")
         case .own:
             diverged.insert(newest.name)
             let name = ConflictTag.name(for: newest)
@@ -57,7 +46,6 @@ struct MirrorDestination {
         }
     }
 
-    /// Carries out a step at a destination with numbered versions.
     mutating func perform(_ step: MirrorPlan.Step, for pin: MirroredPin) async throws -> Outcome {
         var wanted = pin
         wanted.version.number = step.number
@@ -77,7 +65,7 @@ struct MirrorDestination {
         }
     }
 
-    /// Gives the token a plain pin of its own, at a destination with numbered versions.
+    /// Gives the token a plain pin of its own.
     ///
     /// - Parameter existing: The options of the one that it has.
     mutating func pin(_ pin: MirroredPin, over existing: MirroredPin.Options?) async throws
@@ -144,7 +132,9 @@ struct MirrorDestination {
     }
 
     /// - Parameter existing: The destination's CID of the same root, which serves as the base.
-    mutating func transfer(_ pin: MirroredPin, _ parameters: AddParameters, over existing: String?)
+    private mutating func transfer(
+        _ pin: MirroredPin, _ parameters: AddParameters, over existing: String?
+    )
         async throws -> Outcome
     {
         guard try await retrying({ try await source.rootPin(pin.root) }) != nil else {
@@ -158,25 +148,27 @@ struct MirrorDestination {
             sentByteCount: try await makeCopy(pin.root, parameters, over: existing).run())
     }
 
-    func parameters(for pin: MirroredPin, isNew: Bool) -> AddParameters {
+    private func parameters(for pin: MirroredPin, isNew: Bool) -> AddParameters {
         var parameters = isNew ? storage : AddParameters()
         parameters.format = .car
         parameters.pin.name = pin.name
         parameters.pin.metadata = pin.options?.metadata ?? [:]
         parameters.pin.expiry = pin.options?.expiry.map { .at($0) }
-        if hasCatalog { parameters.pin.version = pin.version }
-        if acceptsTotals { parameters.totals = pin.totals }
+        parameters.pin.version = pin.version
+        parameters.totals = pin.totals
         return parameters
     }
 
-    func makeCopy(_ root: CID, _ parameters: AddParameters, over existing: String?) -> RootCopy {
+    private func makeCopy(_ root: CID, _ parameters: AddParameters, over existing: String?)
+        -> RootCopy
+    {
         var context = context
         if let existing { context.base = .root(existing) }
         return RootCopy(
             root: root, source: source, parameters: parameters, storage: storage, context: context)
     }
 
-    func isUnavailable(_ root: CID) async throws -> Bool {
+    private func isUnavailable(_ root: CID) async throws -> Bool {
         try await retrying { try await client.pin(root.description).health == "unavailable" }
     }
 

@@ -8,9 +8,6 @@ struct MirrorHistory {
     var lastNumber = 0
     /// Lower numbers that no version has had.
     var skipped: [ClosedRange<Int>] = []
-    /// False before cluster version 3, where a root has only one version. At the destination, the
-    /// numbers are then positions.
-    var isNumbered = true
 
     func isUnused(_ number: Int) -> Bool {
         number > lastNumber || skipped.contains { $0.contains(number) }

@@ -51,10 +51,6 @@ struct MirrorPlan {
             let isNewest = index == versions.count - 1 && !isAhead
             entries.append(Entry(pin: pin, isSelected: isSelected, isNewest: isNewest))
         }
-        if !destination.isNumbered {
-            let last = Dictionary(entries.enumerated().map { ($1.pin.root.asV1, $0) }) { $1 }
-            entries = entries.enumerated().filter { last[$1.pin.root.asV1] == $0 }.map(\.element)
-        }
         keepNewestOfDestination(isAhead: isAhead)
     }
 
@@ -65,14 +61,12 @@ struct MirrorPlan {
         let newest = destination.live.last
         let least = entry.isNewest ? (newest?.number ?? 1) - 1 : floor
         // The order alone is no reason to add: mirrors in both directions would never agree on it.
-        let mayBeOutOfOrder = comparison.isNumbered && !hasDisplacedNewest && !entry.isNewest
+        let mayBeOutOfOrder = !hasDisplacedNewest && !entry.isNewest
         for bound in mayBeOutOfOrder ? [least, 0] : [least] {
             if let copy = copy(of: pin, among: live, above: bound) { return .keep(copy) }
             if let copy = copy(of: pin, among: removed, above: bound) { return .restore(copy) }
         }
-        if destination.isNumbered, let number = pin.version.number, number > least,
-            destination.isUnused(number)
-        {
+        if let number = pin.version.number, number > least, destination.isUnused(number) {
             return .add(number: number)
         }
         return .add(number: nextNumber)
@@ -114,13 +108,11 @@ struct MirrorPlan {
         let isLater = last.pin.version.createdAt ?? .zero <= newest.version.createdAt ?? .zero
         guard isAhead || isLater && comparison.origin(of: newest) != .shared else { return }
         newest.version.number = nil
-        // The source has no options for this root, and the add must not make it permanent.
-        newest.options = newest.options ?? MirroredPin.Options(expiry: newest.listedExpiry)
         entries.append(Entry(pin: newest, isSelected: false, isNewest: true))
     }
 }
 
 extension MirroredPin {
-    /// 0 for a plain pin, and at a source without numbers.
+    /// 0 for a plain pin.
     var number: Int { version.number ?? 0 }
 }

@@ -28,7 +28,6 @@ struct MirrorSource {
     private static let noOwner = "none"
 
     let client: ServiceClient
-    let hasCatalog: Bool
     let owner: String?
 
     /// - Parameters:
@@ -47,7 +46,7 @@ struct MirrorSource {
         }
         var listing: [MirroredPin]?
         for reference in references {
-            let found = try await resolve(reference)
+            let found = try await resolve(reference, mayLackVersions: drafted.contains(reference))
             if let found, let name = found.name {
                 let root = try CID(found.root).asV1
                 add(name, found.owner) {
@@ -80,15 +79,7 @@ struct MirrorSource {
 
     /// The versions of a name, or the plain pins. For several owners, only the live ones are known.
     func history(named name: String, _ selection: Selection) async throws -> MirrorHistory {
-        guard !name.isEmpty else {
-            return MirrorHistory(live: try await plainPins(), isNumbered: false)
-        }
-        guard hasCatalog else {
-            let pins = try await client.mirroredPins(named: name, owner: owner).filter {
-                selection.owners.contains($0.owner ?? Self.noOwner)
-            }
-            return MirrorHistory(live: pins, isNumbered: false)
-        }
+        guard !name.isEmpty else { return MirrorHistory(live: try await plainPins()) }
         var histories: [MirrorHistory] = []
         for owner in selection.owners.sorted() {
             do {
@@ -102,11 +93,8 @@ struct MirrorSource {
     }
 
     private func plainPins() async throws -> [MirroredPin] {
-        var pins = try await client.mirroredPins(named: hasCatalog ? "" : nil, owner: owner)
-            .filter(\.name.isEmpty)
-        let options =
-            hasCatalog
-            ? try await client.plainPinOptions(ServiceClient.items(["owner": owner])) : [:]
+        var pins = try await client.mirroredPins(named: "", owner: owner).filter(\.name.isEmpty)
+        let options = try await client.plainPinOptions(ServiceClient.items(["owner": owner]))
         for index in pins.indices {
             pins[index].version = VersionParameters()
             pins[index].options = options[pins[index].root]
@@ -115,27 +103,24 @@ struct MirrorSource {
     }
 
     private func names() async throws -> [(name: String, owner: String?)] {
-        guard hasCatalog else {
-            return try await client.mirroredPins(named: nil, owner: owner).map {
-                ($0.name, $0.owner)
-            }
-        }
-        return try await client.catalog(owner: owner).map { ($0.name, $0.owner) } + [("", nil)]
+        try await client.catalog(owner: owner).map { ($0.name, $0.owner) } + [("", nil)]
     }
 
-    /// `nil` if the listing of all roots must decide: for an older daemon, or for several owners.
-    private func resolve(_ reference: String) async throws -> ResolutionDocument? {
+    /// `nil` if the listing of all roots must decide, because the name has several owners or no version.
+    private func resolve(_ reference: String, mayLackVersions: Bool) async throws
+        -> ResolutionDocument?
+    {
         guard !reference.isEmpty else { throw unknown(reference) }
         do {
             return try await client.resolve(reference, owner: owner)
         } catch let error as ClientError {
             switch error.errorCode {
-            case .pathUnknown: return nil
             case .ambiguousReference:
                 if try await client.mirroredPins(named: reference, owner: owner).isEmpty {
                     throw error
                 }
                 return nil
+            case .pinNotFound where mayLackVersions: return nil
             case .pinNotFound: throw unknown(reference)
             default: throw error
             }

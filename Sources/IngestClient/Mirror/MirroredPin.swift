@@ -3,7 +3,7 @@ import Multiformats
 
 /// A version or a plain pin on either side of a mirror.
 struct MirroredPin {
-    /// What a daemon before cluster version 3 does not list.
+    /// What the listing of roots omits.
     struct Options: Equatable {
         /// Without the owner entry.
         var metadata: [String: String] = [:]
@@ -21,13 +21,11 @@ struct MirroredPin {
     var name = ""
     var owner: String?
     var totals = AddParameters().totals
-    /// The number is `nil` for a plain pin, and before cluster version 3.
+    /// The number is `nil` for a plain pin.
     var version = VersionParameters()
     var tags: [String] = []
     var isLocked = false
     var options: Options?
-    /// Known even where `options` is not.
-    var listedExpiry: WallTime?
     var isUnavailable = false
     /// See `CatalogVersion`.
     var attributes: String?
@@ -42,7 +40,6 @@ extension MirroredPin {
         totals.contentByteCount = Int(exactly: document.logicalBytes)
         totals.fileCount = document.files.flatMap { Int(exactly: $0) }
         version.createdAt = document.created
-        listedExpiry = document.expireAt
         isUnavailable = document.health == "unavailable"
     }
 
@@ -68,16 +65,6 @@ extension MirroredPin.Options {
 }
 
 extension ServiceClient {
-    /// Whether the active cluster version has numbered versions.
-    func hasCatalog() async throws -> Bool {
-        do {
-            _ = try await ownDataset(named: "mirror")
-            return true
-        } catch let error as ClientError where error.lacksDatasets {
-            return false
-        }
-    }
-
     /// The live or restorable versions of a dataset, oldest first.
     func mirroredVersions(of dataset: DatasetAddress, removed: Bool = false) async throws
         -> [MirroredPin]
@@ -91,7 +78,7 @@ extension ServiceClient {
         }
     }
 
-    /// The options of plain pins by root. Needs cluster version 3.
+    /// The options of plain pins by root.
     ///
     /// - Parameter selection: Parameters that select an owner.
     func plainPinOptions(_ selection: [QueryItem]) async throws -> [CID: MirroredPin.Options] {
@@ -111,29 +98,7 @@ extension ServiceClient {
 
     /// The roots with a name, each once and oldest first; without a name, all roots in any order.
     func mirroredPins(named name: String?, owner: String?) async throws -> [MirroredPin] {
-        do {
-            return try await datasets(named: name, owner: owner).reversed().map {
-                try MirroredPin($0)
-            }
-        } catch let error as ClientError where error.errorCode == .pathUnknown {
-            return try await pinsByCreation().filter {
-                (name == nil || $0.name == name) && (owner == nil || $0.owner ?? "none" == owner)
-            }
-        }
-    }
-
-    /// For older daemons, which neither filter nor order their pins.
-    private func pinsByCreation() async throws -> [MirroredPin] {
-        var all: [GlobalPinInfo] = []
-        var next: String?
-        repeat {
-            let page = try await pins(named: nil, owner: nil, after: next)
-            all += page.values
-            next = page.next
-        } while next != nil
-        return try all.sorted { $0.created < $1.created }.map {
-            MirroredPin(root: try CID($0.cid), name: $0.name, owner: $0.metadata["token"])
-        }
+        try await datasets(named: name, owner: owner).reversed().map { try MirroredPin($0) }
     }
 
     /// `nil` unless `root` is pinned.

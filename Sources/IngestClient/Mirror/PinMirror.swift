@@ -44,11 +44,9 @@ package struct PinMirror {
     package func run(_ references: [String], report: Reporter) async throws -> MirrorGaps {
         var destination = try await connect()
         var gaps = MirrorGaps()
-        let origin = MirrorSource(
-            client: source, hasCatalog: try await retrying { try await source.hasCatalog() },
-            owner: owner)
+        let origin = MirrorSource(client: source, owner: owner)
         // Before the versions are listed, so that a concurrent commit cannot be missed by both.
-        if origin.hasCatalog { gaps.uncommitted = try await reviewDrafts(among: references) }
+        gaps.uncommitted = try await reviewDrafts(among: references)
         let selections = try await retrying {
             try await origin.select(references, drafted: gaps.uncommitted)
         }
@@ -99,29 +97,22 @@ package struct PinMirror {
         guard origin.id != target.id, !target.clusterPeers.contains(origin.id) else {
             throw SourceError("\(source.address) and \(client.address) are the same cluster")
         }
-        let hasCatalog = try await retrying { try await client.hasCatalog() }
-        // Daemons that predate health reports also reject the totals of a CAR.
-        let acceptsTotals =
-            hasCatalog ? true : try await retrying { try await client.healthReport() } != nil
         return MirrorDestination(
-            source: source, context: context, storage: storage, hasCatalog: hasCatalog,
-            acceptsTotals: acceptsTotals, isDryRun: isDryRun)
+            source: source, context: context, storage: storage, isDryRun: isDryRun)
     }
 
     private func copyPlainPins(
         _ pins: [MirroredPin], to destination: inout MirrorDestination, _ report: Reporter
     ) async throws {
         var own: [CID: MirroredPin.Options] = [:]
-        if destination.hasCatalog, !pins.isEmpty {
+        if !pins.isEmpty {
             own = try await retrying {
                 try await context.client.plainPinOptions([QueryItem(name: "own", value: "true")])
             }
         }
         for listed in pins {
             let outcome = try await attempt(listed) { pin in
-                destination.hasCatalog
-                    ? try await destination.pin(pin, over: own[pin.root])
-                    : try await destination.copyUnnumbered(pin, isInOrder: true).0
+                try await destination.pin(pin, over: own[pin.root])
             }
             try report(listed.root, "", nil, outcome)
         }
@@ -154,31 +145,14 @@ package struct PinMirror {
                 continue
             }
             let outcome = try await attempt(entry.pin) { pin in
-                var amended: MirroredPin?
                 if let newest = plan.displacedVersion(by: step) {
                     try await destination.protect(newest, from: comparison.origin(of: newest))
-                    let original = history.live.last { comparison.isCopy(newest, of: $0) }
-                    if original.map(newest.hasLaterAmendment) == true { amended = newest }
-                }
-                guard destination.hasCatalog else {
-                    // A transfer makes the root the newest version, even if it was in order.
-                    let added = MirrorPlan.Step.add(number: plan.nextNumber)
-                    let (outcome, isPlaced) = try await destination.copyUnnumbered(
-                        pin, isInOrder: step.number < added.number)
-                    let isMoved = if case .copied = outcome { true } else { false }
-                    if isPlaced { plan.complete(isMoved ? added : step, for: entry) }
-                    return outcome
                 }
                 let outcome = try await destination.perform(step, for: pin)
                 if outcome.isVanished { return outcome }
                 plan.complete(step, for: entry)
                 let lackedAttributes = try await attributes.run(
                     for: pin, after: step, isNewest: entry.isNewest)
-                if let amended, !attributes.merges {
-                    context.notify(
-                        "warning: the attributes of \(name)@\(amended.number) were changed at the destination, "
-                            + "and the mirrored versions lack that change")
-                }
                 let missing = pin.tags.filter { tag in
                     entry.isSelected && !ConflictTag.matches(tag)
                         && tags[tag].map { comparison.isCopy($0, of: pin) } != true

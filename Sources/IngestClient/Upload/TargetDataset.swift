@@ -2,15 +2,10 @@ import IngestAPI
 
 /// What the service knows about the dataset that an add extends or creates.
 package struct TargetDataset: Sendable {
-    /// False without a name, and if the service has not confirmed cluster version 3.
-    package var hasNumberedVersions = false
-    /// `nil` for the first add.
+    /// `nil` for the first add, and without a name.
     package var entry: CatalogEntry?
 
-    package init(hasNumberedVersions: Bool = false, entry: CatalogEntry? = nil) {
-        self.hasNumberedVersions = hasNumberedVersions
-        self.entry = entry
-    }
+    package init(entry: CatalogEntry? = nil) { self.entry = entry }
 
     /// Binds an upload to the dataset, and completes its CID options with the dataset's. It also
     /// states them, because the service cannot derive them from a partial CAR.
@@ -20,7 +15,7 @@ package struct TargetDataset: Sendable {
         var completed = try parameters.inheritingCIDOptions(
             hasProfile ? nil : entry?.latest?.cidOptions)
         completed.terms.dataset = entry?.id
-        if hasNumberedVersions, parameters.format != .car {
+        if !parameters.pin.name.isEmpty, parameters.format != .car {
             completed.pin.version.cidOptions = completed.cidOptions
         }
         return completed
@@ -45,22 +40,14 @@ extension AddParameters {
 }
 
 extension UploadContext {
-    /// - Throws: `upgradeRequired` if the options need numbered versions and the service has none.
     package func targetDataset(of pin: PinParameters) async throws -> TargetDataset {
         guard !pin.name.isEmpty else { return TargetDataset() }
         var retries = self.retries
         let request = { try await client.ownDataset(named: pin.name) }
         do {
             let entry = isResumable ? try await retries.run(request) : try await request()
-            return TargetDataset(hasNumberedVersions: true, entry: entry)
+            return TargetDataset(entry: entry)
         } catch let error as ClientError where !error.isPassing {
-            if error.lacksDatasets, let item = pin.version.itemsThatNeedADataset.first {
-                throw ClientError.refused(
-                    ErrorDocument(
-                        .upgradeRequired,
-                        "the option \(item.name) requires cluster version 3; upgrade every server, or omit it"
-                    ))
-            }
             // The upload itself reports errors of the address or the token.
             return TargetDataset()
         }

@@ -74,11 +74,6 @@ extension UploadContext {
                 retries.noteProgress()
                 return value
             } catch let error as ClientError {
-                if [.pathUnknown, .upgradeRequired].contains(error.errorCode) {
-                    let notice = "the service does not support bases yet; uploading everything"
-                    if isExplicit { notify(notice) }
-                    return nil
-                }
                 // A base that lost data stays unavailable, and a full upload is what repairs it.
                 if !error.isOfService { rejectionCount += 1 }
                 if isResumable, error.isPassing, rejectionCount <= 4 {

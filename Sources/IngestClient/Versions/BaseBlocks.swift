@@ -50,17 +50,12 @@ final class BaseBlocks {
         guard cids.count <= lookupBudget else { return try await download(client) }
         var request = client.request(.POST, "/bases/\(root)/lookup")
         request.body = .bytes(cids.flatMap(\.multihashKey32.bytes))
-        do {
-            let flags = try await client.call(request).bytes
-            guard flags.count == cids.count else {
-                throw ClientError.notUnderstood(address: client.address, what: "a block lookup")
-            }
-            for (cid, flag) in zip(cids, flags) where flag == 1 { try insert(cid) }
-            lookupBudget -= cids.count
-        } catch let error as ClientError where error.errorCode == .pathUnknown {
-            // Release 0.2.0 only lists all blocks.
-            try await download(client)
+        let flags = try await client.call(request).bytes
+        guard flags.count == cids.count else {
+            throw ClientError.notUnderstood(address: client.address, what: "a block lookup")
         }
+        for (cid, flag) in zip(cids, flags) where flag == 1 { try insert(cid) }
+        lookupBudget -= cids.count
     }
 
     /// The blocks in the sealed shards of an open upload.

@@ -25,7 +25,7 @@ extension DatasetCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let entries = try await client.catalog(owner: owner, removed: removed)
                 if service.isJSON {
                     for entry in entries { try Console.shared.printLine(JSONBody.encode(entry)) }
@@ -74,7 +74,7 @@ extension DatasetCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let target = try await DatasetTarget(reference, owner: rootOptions.owner, client)
                 if let version = target.version {
                     try print(await client.catalogVersion(version, of: target.dataset))

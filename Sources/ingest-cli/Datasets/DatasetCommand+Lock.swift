@@ -37,7 +37,7 @@ extension DatasetCommand {
         }
 
         func run() async throws {
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let target = try await DatasetTarget(reference, owner: rootOptions.owner, client)
                 let version = try await client.lock(
                     target.version ?? "latest", of: target.dataset, for: duration, until: until)

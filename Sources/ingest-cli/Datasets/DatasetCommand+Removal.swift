@@ -26,7 +26,7 @@ extension DatasetCommand {
 
         func run() async throws {
             _ = try FlagValue.duration(removal.keepFor, flag: "--keep-for", allowsZero: false)
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let removed = try await remove(client)
                 for version in removed {
                     let end = removal.now ? nil : version.removedUntil
@@ -71,7 +71,7 @@ extension DatasetCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let restored = try await restore(client)
                 for version in restored {
                     try service.report(

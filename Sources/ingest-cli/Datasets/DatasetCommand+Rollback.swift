@@ -30,7 +30,7 @@ extension DatasetCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let (source, entry) = try await findSource(client)
                 let options = [QueryItem](nonEmpty: [
                     "message": message ?? "Roll back to version \(source.version)",

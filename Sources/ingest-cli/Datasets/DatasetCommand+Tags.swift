@@ -25,7 +25,7 @@ extension DatasetCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let target = try await DatasetTarget(reference, owner: rootOptions.owner, client)
                 let version = try await client.addTag(
                     tag, to: target.version ?? "latest", of: target.dataset)
@@ -58,7 +58,7 @@ extension DatasetCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let target = try await DatasetTarget(reference, owner: rootOptions.owner, client)
                 let selector = reference.utf8.dropFirst(target.dataset.name.utf8.count + 1)
                 guard let tag = tag ?? (selector.isEmpty ? nil : String(selector)) else {

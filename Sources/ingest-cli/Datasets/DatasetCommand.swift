@@ -76,7 +76,7 @@ struct DatasetCommand: AsyncParsableCommand {
         }
 
         func run() async throws {
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let entry = try await client.updateDataset(
                     DatasetAddress(name, owner: rootOptions.owner), changes: try changes())
                 try Show.print(entry, asJSON: service.isJSON)
@@ -113,7 +113,7 @@ struct DatasetCommand: AsyncParsableCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let entry = try await client.renameDataset(
                     DatasetAddress(name, owner: rootOptions.owner), to: newName)
                 try service.report(entry, as: "renamed \(name) to \(entry.name)")
@@ -144,7 +144,7 @@ struct DatasetCommand: AsyncParsableCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let entry = try await client.transferDataset(
                     DatasetAddress(name, owner: rootOptions.owner), to: newOwner)
                 try service.report(

@@ -46,20 +46,6 @@ struct DatasetTarget: Equatable {
     }
 }
 
-extension ServiceOptions {
-    /// Makes a client for a command that old daemons cannot serve.
-    func withDatasetClient(_ body: (ServiceClient) async throws -> Void) async throws {
-        try await withClient { client in
-            do {
-                try await body(client)
-            } catch let error as ClientError where error.errorCode == .pathUnknown {
-                throw CommandOutcome(
-                    .refused, "\(client.address) does not support this command; upgrade ingestd")
-            }
-        }
-    }
-}
-
 extension CatalogVersion {
     /// `NAME@7`.
     var reference: String { "\(pin.name)@\(version)" }

@@ -39,9 +39,8 @@ struct DisksCommand: AsyncParsableCommand {
                 }
                 try DiskTable(disks).lines.forEach(Console.shared.printLine)
                 let isRepairing = disks.contains { $0.repairFiles != nil }
-                guard isRepairing || Console.shared.outputIsTerminal,
-                    let report = try await client.healthReport()
-                else { return }
+                guard isRepairing || Console.shared.outputIsTerminal else { return }
+                let report = try await client.healthReport()
                 if isRepairing, let repair = report.repair {
                     try Console.shared.printLine(repair.line)
                 }
@@ -76,7 +75,7 @@ struct DisksCommand: AsyncParsableCommand {
             try await target.perform(timeout == nil ? "draining" : "drained") { client, disk in
                 let outlook = try await client.drainOutlook(disk: disk.id)
                 try await client.setDraining(disk: disk.id, true)
-                outlook?.announce(drainOf: disk.label)
+                outlook.announce(drainOf: disk.label)
                 try await client.warnOfStalledDrain(on: disk.peer)
                 if let timeout { try await awaitDrain(of: disk, timeout: timeout, client) }
             }
@@ -149,7 +148,7 @@ struct DisksCommand: AsyncParsableCommand {
                 let outlook = try await client.drainOutlook(disk: disk.id)
                 try await client.removeDisk(
                     disk.id, acceptingLoss: acceptLoss, acceptingWeaker: acceptWeaker)
-                outlook?.warnIfWeaker(without: disk.label)
+                outlook.warnIfWeaker(without: disk.label)
             }
             Console.notify(
                 "the disk still holds file contents, names and the audit trail; erase it before it "

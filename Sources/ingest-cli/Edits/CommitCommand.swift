@@ -62,7 +62,7 @@ struct CommitCommand: AsyncParsableCommand {
         request.draftIdentity = draftIdentity
         (request.skipsLost, request.isNewVersion) = (skipLost, newVersion)
         request.overwrites = overwrite
-        try await service.withDatasetClient { client in
+        try await service.withClient { client in
             do {
                 let edit = try await request.commit(name, requiresDraft: !ifPending, client)
                 try flags.edit.print(edit, isCommit: true, service)

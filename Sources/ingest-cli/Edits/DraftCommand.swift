@@ -35,7 +35,7 @@ struct DraftCommand: AsyncParsableCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let drafts = try await client.drafts(of: name, owner: rootOptions.owner)
                 if service.isJSON {
                     for draft in drafts { try Console.shared.printLine(JSONBody.encode(draft)) }
@@ -88,7 +88,7 @@ struct DraftCommand: AsyncParsableCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            try await service.withDatasetClient { client in
+            try await service.withClient { client in
                 let gone = try await client.discardDraft(
                     draft, of: DatasetAddress(name, owner: rootOptions.owner))
                 try service.report(

@@ -99,7 +99,7 @@ struct PutCommand: AsyncParsableCommand {
         }
         defer { inputs[0].stream?.terminateCommand() }
         inputs[0].readsLargeFilesSerially = transferFlags.streams == 1
-        try await service.withDatasetClient { client in
+        try await service.withClient { client in
             let put = try await DatasetPut(
                 inputs[0], to: destination, draft: draft, options: try options(),
                 defaultProfile: ImportFlags.defaultProfile,

@@ -52,7 +52,7 @@ struct PathEditFlags: ParsableArguments {
         var request = try flags.request(draft: draft)
         request.isTemporary = draftFlags.temporary
         request.draftIdentity = draftFlags.identity
-        try await service.withDatasetClient { client in
+        try await service.withClient { client in
             let (edit, createsDataset) = try await perform(request, client)
             try flags.edit.print(edit, service)
             if createsDataset { EditFlags.showCreation(by: edit) }

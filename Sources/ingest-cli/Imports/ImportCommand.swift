@@ -116,7 +116,7 @@ struct ImportCommand: AsyncParsableCommand {
         {
             Console.shared.warn("buckets and URLs have no modes or modification times to preserve")
         }
-        try await service.withDatasetClient { client in
+        try await service.withClient { client in
             let target = try await client.editTarget(
                 arguments[arguments.count - 1], isOwn: true, draft: nil)
             let policy =

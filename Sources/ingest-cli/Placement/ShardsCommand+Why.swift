@@ -41,11 +41,7 @@ extension ShardsCommand {
         func run() async throws {
             try await service.withClient { client in
                 let (cid, title) = try await findShard(client)
-                var why = try await client.shardWhy(cid, replaying: replay)
-                // Older daemons return historical verdicts only on request.
-                if why.holders == nil, !replay {
-                    why = try await client.shardWhy(cid, replaying: true)
-                }
+                let why = try await client.shardWhy(cid, replaying: replay)
                 if service.isJSON {
                     try Console.shared.printLine(JSONBody.encode(why))
                 } else if Console.shared.outputIsTerminal {

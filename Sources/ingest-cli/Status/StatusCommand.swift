@@ -74,7 +74,7 @@ struct StatusCommand: AsyncParsableCommand {
 
     func run() async throws {
         if files || lost, let cid {
-            return try await service.withDatasetClient {
+            return try await service.withClient {
                 try await listUnavailableFiles(of: cid, from: $0)
             }
         }
@@ -90,7 +90,7 @@ struct StatusCommand: AsyncParsableCommand {
             } catch let error as ClientError
                 where error.errorCode == .forbidden && root == nil && timeout == nil && !watch
             {
-                // Releases up to 0.8.0 refuse the report to a token that is limited to datasets.
+                // The report needs the read scope.
                 let usage = try await client.usage()
                 guard !usage.isEmpty else { throw error }
                 try print(usage)
@@ -111,28 +111,17 @@ struct StatusCommand: AsyncParsableCommand {
                 try print(status)
             }
             if let cid, status.isUnavailable {
-                let advice = await Self.advice(client)
-                throw CommandOutcome(.partial, "\(cid) is unavailable; \(advice) for the cause")
+                throw CommandOutcome(
+                    .partial, "\(cid) is unavailable; run `ingest-cli health` for the cause")
             }
             if status.pin?.health == "degraded", Console.shared.outputIsTerminal, !service.isJSON {
-                try Console.shared.printLine("For the cause, \(await Self.advice(client)).")
+                try Console.shared.printLine("For the cause, run `ingest-cli health`.")
             }
             if timeout != nil, !status.pendingWork.isEmpty {
                 throw CommandOutcome(
                     .partial, "timed out: " + status.pendingWork.joined(separator: "; "))
             }
         }
-    }
-
-    /// Releases up to 0.8.0 refuse `health` to a token that is limited to datasets.
-    private static func advice(_ client: ServiceClient) async -> String {
-        do {
-            _ = try await client.healthReport()
-        } catch {
-            // `health` reports any other error itself.
-            if (error as? ClientError)?.errorCode == .forbidden { return "ask an operator" }
-        }
-        return "run `ingest-cli health`"
     }
 
     private func print(_ usage: [UsageDocument]) throws {

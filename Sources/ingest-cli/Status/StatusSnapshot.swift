@@ -25,8 +25,7 @@ struct StatusSnapshot {
             peers = try await listed
             self.report = report
             if peers.haveDisks, !isRestricted { disks = try await client.disks() }
-            shards = report?.shards
-            if report == nil { count(try await client.shardTables()) }
+            shards = report.shards
             do {
                 identity = try await client.identity()
                 usage = try await client.usage()
@@ -39,22 +38,10 @@ struct StatusSnapshot {
         peers = try await client.peers()
         pin = try await client.pin(root, owner: owner)
         do {
-            try await loadShards(of: root, owner: owner, from: client)
-        } catch ClientError.refused(let document) where document.status == 404 {
-            shards = nil
-        }
-    }
-
-    private mutating func loadShards(of root: String, owner: String?, from client: ServiceClient)
-        async throws
-    {
-        do {
             dataset = try await client.dataset(root, owner: owner)
             shards = dataset?.shards
-        } catch ClientError.refused(let document) where document.type == ErrorCode.pathUnknown.type
-        {
-            // An older daemon can only list every shard.
-            count([try await client.shardTable(root)])
+        } catch ClientError.refused(let document) where document.status == 404 {
+            shards = nil
         }
     }
 
@@ -164,13 +151,4 @@ struct StatusSnapshot {
     }
 
     private var belowMinimum: Int { shards.map { $0.unavailable + $0.underReplicated } ?? 0 }
-
-    private mutating func count(_ tables: [ShardTable]) {
-        let peerCount = peers.count
-        let states = tables.flatMap { $0.copies(peerCount: peerCount) }
-        shards = HealthReport.ShardCounts(
-            total: states.count, unavailable: states.count { $0 == ShardTable.Copies.none },
-            underReplicated: states.count { $0 == .tooFew },
-            overReplicated: states.count { $0 == .tooMany })
-    }
 }

@@ -87,7 +87,7 @@ struct DiffCommand: AsyncParsableCommand {
             try await compareRoots(new, show)
         } else {
             let dataset = DatasetAddress(old.description, owner: rootOptions.owner)
-            try await service.withDatasetClient {
+            try await service.withClient {
                 try await $0.draftChanges(draft, of: dataset) { try show(Self.line($0)) }
             }
         }

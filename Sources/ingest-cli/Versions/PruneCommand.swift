@@ -40,20 +40,7 @@ struct PruneCommand: AsyncParsableCommand {
     func run() async throws {
         _ = try FlagValue.duration(removal.keepFor, flag: "--keep-for")
         let dataset = try DatasetAddress(nonEmpty: name, owner: rootOptions.owner)
-        try await service.withDatasetClient { client in
-            do {
-                try await prune(dataset, client)
-            } catch let error as ClientError where error.lacksDatasets {
-                guard let count = retention.keepLast, count > 0,
-                    retention.rules.count(where: { $0.count > 0 }) == 1
-                else {
-                    throw CommandOutcome(
-                        retention.rules.isEmpty ? .local : .refused,
-                        "specify --keep-last only; other rules require cluster version 3")
-                }
-                try await pruneUnnumbered(dataset, keeping: count, client)
-            }
-        }
+        try await service.withClient { try await prune(dataset, $0) }
     }
 
     private func prune(_ dataset: DatasetAddress, _ client: ServiceClient) async throws {
@@ -70,35 +57,9 @@ struct PruneCommand: AsyncParsableCommand {
         guard !verdicts.isEmpty else {
             throw CommandOutcome(.refused, "'\(name)' has no version; see ingest-cli dataset ls")
         }
-        for verdict in verdicts { try report(PruneLine(verdict, isDryRun: dryRun)) }
-    }
-
-    /// Before cluster version 3, the client selects the versions and removes their roots.
-    private func pruneUnnumbered(
-        _ dataset: DatasetAddress, keeping count: Int, _ client: ServiceClient
-    ) async throws {
-        let versions = try await client.unnumberedVersions(of: dataset)
-        if versions.count > count, versions.prefix(count).allSatisfy({ $0.health == "unavailable" })
-        {
-            throw CommandOutcome(
-                .refused,
-                "every version that would remain is unavailable, so nothing was removed; "
-                    + "check ingest-cli health, or remove versions with pin rm")
+        for verdict in verdicts {
+            let line = PruneLine(verdict, isDryRun: dryRun)
+            try service.report(line, as: line.text)
         }
-        for version in versions.prefix(count) { try report(PruneLine(.kept, version)) }
-        for version in versions.dropFirst(count) {
-            guard version.isPrunable, !dryRun else {
-                try report(PruneLine(version.isPrunable ? .wouldRemove : .skipped, version))
-                continue
-            }
-            let pin = try await client.removePin(
-                version.root, owner: nil, keepingFor: removal.undoWindow
-            )
-            try report(PruneLine(.removed, version, undoEnd: removal.now ? nil : pin.expireAt))
-        }
-    }
-
-    private func report(_ line: PruneLine) throws {
-        try service.report(line, as: line.text)
     }
 }

@@ -23,30 +23,24 @@ struct PruneLine: Encodable {
     let action: Action
     let root: String
     let created: String
-    /// Absent before cluster version 3, like `reasons`.
-    var version: Int?
-    var reasons: [String]?
-    var undoEnd: WallTime?
+    let version: Int
+    let reasons: [String]
+    let undoEnd: WallTime?
 
     private enum CodingKeys: String, CodingKey {
         case action, root, created, version, reasons
     }
 
-    init(_ action: Action, _ pin: DatasetDocument, undoEnd: WallTime? = nil) {
-        self.action = action
-        self.undoEnd = undoEnd
-        root = pin.root
-        created = "\(pin.created)"
-    }
-
     init(_ verdict: CatalogVersion, isDryRun: Bool) {
-        let action: Action =
+        action =
             if verdict.kept == false {
                 isDryRun ? .wouldRemove : .removed
             } else {
                 verdict.reasons == ["shared"] ? .skipped : .kept
             }
-        self.init(action, verdict.pin, undoEnd: verdict.removedUntil)
+        root = verdict.pin.root
+        created = "\(verdict.pin.created)"
+        undoEnd = verdict.removedUntil
         version = verdict.version
         reasons = verdict.reasons ?? []
     }
@@ -54,18 +48,17 @@ struct PruneLine: Encodable {
     var text: String { "\(action.rawValue.replacing("-", with: " ")) \(root) (\(created))\(note)" }
 
     private var note: String {
-        var words = version.map { ["version \($0)"] } ?? []
+        var words = ["version \(version)"]
         switch action {
         case .skipped: words.append("it was also added under another name or token")
-        case .wouldRemove: if version != nil { words.append("no rule keeps it") }
+        case .wouldRemove: words.append("no rule keeps it")
         case .removed: break
         case .kept:
-            words += (reasons ?? []).map {
+            words += reasons.map {
                 Self.rules.contains($0) ? "keep-\($0)" : Self.explanations[$0] ?? $0
             }
         }
-        let command = version == nil ? "pin restore" : "dataset restore"
-        let undo = undoEnd.map { "; `\(command)` can undo this until \($0)" } ?? ""
-        return (words.isEmpty ? "" : ": " + words.joined(separator: ", ")) + undo
+        let undo = undoEnd.map { "; `dataset restore` can undo this until \($0)" } ?? ""
+        return ": " + words.joined(separator: ", ") + undo
     }
 }

@@ -126,22 +126,7 @@ def the_paths_of_a_resumed_add_count_as_one_version(bench):
             daemon.expect_reads(f'survey/{name}/f', content)
 
 
-def names_and_prune_work_at_cluster_version_2(bench):
-    tree = bench.directory / 'tree'
-    with bench.daemon(environment={'INGESTD_CLUSTER_MAX_VERSION': '2'}) as daemon:
-        client = Client(bench, daemon.api)
-        roots = [client.add('--name', 'data', write(tree, {'f': content})) for content in (b'one', b'two')]
-        expect(client.run('cat', 'data/f')[0] == 'two', 'the name is not the newest version')
-        for command in (
-                ['add', '--name', 'data', '--message', 'text', tree], ['dataset', 'ls'],
-                ['prune', 'data', '--keep-daily', 1]):
-            expect('version 3' in client.run(*command, status=REFUSED)[1], '%s does not name the cause', command)
-        actions = [(line['action'], line['root']) for line in documents(client, 'prune', 'data', '--keep-last', 1)]
-        expect(actions == [('kept', roots[1]), ('removed', roots[0])], 'wrong actions: %s', actions)
-        expect([line['root'] for line in documents(client, 'versions', 'data')] == roots[1:], 'wrong versions')
-
-
 CHECKS = [
     datasets_with_equal_content_are_independent, versions_are_numbered_tagged_and_retained,
     a_dry_run_uses_the_shard_size_of_the_dataset, every_name_is_readable_with_a_version,
-    the_paths_of_a_resumed_add_count_as_one_version, names_and_prune_work_at_cluster_version_2]
+    the_paths_of_a_resumed_add_count_as_one_version]

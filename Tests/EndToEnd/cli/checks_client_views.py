@@ -133,20 +133,6 @@ def status_shows_a_team_its_own_state(bench):
 
 @expects_errors(DISK_FAULTS)
 @mark('ci')
-def status_recommends_nothing_that_a_released_daemon_refuses(bench):
-    if released_version() != 8:
-        raise CheckSkipped('INGEST_RELEASED_BIN does not have the last release that refuses the report to a team')
-    daemon = start_server(bench, released_daemon())
-    team = team_of_a_server(bench, daemon)
-    expect_words(on_terminal(team, 'status'), 'laboratory', "only its owner's usage")
-    fail_a_disk(daemon)
-    status = on_terminal(team, 'status', 'lab-raw')
-    expect('ask an operator' in status and 'ingest-cli health' not in status, 'the status is: %s', status)
-    daemon.stop()
-
-
-@expects_errors(DISK_FAULTS)
-@mark('ci')
 def a_pipe_gets_what_the_released_client_prints(bench):
     if released_version() < 8:
         raise CheckSkipped('INGEST_RELEASED_BIN has a release that lacks some of these views')
@@ -177,5 +163,5 @@ def a_pipe_gets_what_the_released_client_prints(bench):
 
 CHECKS = [
     ls_and_get_show_real_sizes_and_counts, terminals_use_one_vocabulary_and_keep_what_identifies_a_row,
-    status_shows_a_team_its_own_state, status_recommends_nothing_that_a_released_daemon_refuses,
+    status_shows_a_team_its_own_state,
     a_pipe_gets_what_the_released_client_prints]

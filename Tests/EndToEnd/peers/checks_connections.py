@@ -97,20 +97,5 @@ def connections_show_frozen_and_dead_servers_without_quorum(bench):
         expect(document['observer'] == first.id and not document['connected'], '%s', document)
 
 
-@mark('ci')
-def a_released_server_is_probed_but_cannot_probe(bench):
-    # Release 0.8.0 has cluster version 8.
-    if released_version() > 8:
-        raise CheckSkipped('INGEST_RELEASED_BIN has a release that probes connections')
-    cluster = Cluster(bench)
-    cluster.peers[0].program = released_daemon()
-    with cluster:
-        released, current = (Client(bench, peer.api) for peer in cluster.peers[:2])
-        sentences = expect_matrix(current, '- unknown unknown', 'ok - ok', 'ok ok -')
-        expect(sentences == 'No probe failed. The connections from p0 are unknown until an upgrade.', '%s', sentences)
-        expect_words(released.run('peers', 'connections', status=REFUSED)[1], 'too old', '--api')
-
-
 CHECKS = [
-    every_server_reports_a_one_way_partition, connections_show_frozen_and_dead_servers_without_quorum,
-    a_released_server_is_probed_but_cannot_probe]
+    every_server_reports_a_one_way_partition, connections_show_frozen_and_dead_servers_without_quorum]
