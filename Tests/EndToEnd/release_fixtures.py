@@ -189,6 +189,9 @@ def expect_listings(daemon, manifest):
         expect(saved and len(found) == len(saved), '%s lists %d items, expected %d', path, len(found), len(saved))
         for old, new in zip(saved, found, strict=True):
             changed = {key: new.get(key) for key in old if differs(old[key], new.get(key))}
+            if path == '/drafts' and new['name'] != 's3' and not new['default']:
+                # Up to release 0.9.0, a dataset's only draft was its default one.
+                changed.pop('default', None)
             if old.get('type') in ('meta-pin', 'clusterdag-pin'):
                 # Release 0.1.0 reports 0 instead of the shard size of the upload.
                 expect(changed.pop('shard_size', 0) in (0, SHARDING['shard_size']), 'wrong shard size in %s', new)

@@ -279,7 +279,7 @@ def a_repeated_recovery_returns_what_health_lists_of_a_late_disk(bench):
     daemon.start()
     token = call(daemon.api, 'POST', '/tokens', name='lab', scopes='read').json['token']
     write(daemon.api, 'new', {'new': b'3'})
-    add(daemon.api, [Entry('other', b'4')], name='grown')
+    add(daemon.api, [Entry('other', b'4')], name='grown', replace=True)
     daemon.add_disks(late)
     eventually(lambda: 'audit entries, settings of before' in str(daemon.api.get_json('/health/report')),
                'the late changes are not reported')

@@ -34,8 +34,8 @@ REFERENCE_BUDGETS = {
 # For each object of 24 writers on three servers, and for each of 8 parts that arrive together. They include the merges,
 # the confirmations of drops and the join that follow.
 CONCURRENT_BUDGETS = {'put': {'commands': 0.9, 'syncs': 4}, 'part': {'commands': 7, 'syncs': 33}}
-# Without what is written periodically, such as probes, facts and the clock.
-OF_WRITES = r'\S*/(journal$|shards|staging|received|roots/)'
+# Without what is written periodically, such as probes, facts, the clock and the manifest, roots/../roots.json.
+OF_WRITES = r'\S*/(journal$|shards|staging|received|roots/(?!\.\.))'
 POINT_PATTERNS = {
     'syncs': 'synchronize ' + OF_WRITES,
     'files': 'create ' + OF_WRITES,

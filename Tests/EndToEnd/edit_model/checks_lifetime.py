@@ -33,7 +33,7 @@ from standing import CORRUPTION, DISK_FAULTS, expects_errors
 # The reduced form. With its fixed seed, each of these steps applies.
 SHORT_SEED = 1
 SHORT_STEPS = [
-    'put_objects', 'import_directory', 'commit', 'add_team', 'change_during_write', 'lock_version',
+    'put_objects', 'commit', 'import_directory', 'add_team', 'change_during_write', 'lock_version',
     'server_misses_the_log', 'set_compression', 'import_bucket', 'tag_committed_object',
     'replace_token', 'prune', 'adopt_disks',
     'change_during_write', 'recover_in_place', 'commit_during_writes', 'upload_in_one_request', 'write_to_foreign_name']

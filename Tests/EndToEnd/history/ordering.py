@@ -45,7 +45,7 @@ class Ordering:
             first.read_version(key)
 
     def judge(self):
-        judge.expect_linearizable(self.history, KEYS)
+        judge.expect_linearizable([operation for operation in self.history if operation.kind != 'draft'], KEYS)
         for drafted, commit in self.job_commits:
             self._expect_no_newer_write_is_replaced(drafted, commit)
         for refused in self.history:

@@ -38,7 +38,8 @@ def team_page(bench):
         page.press('#token', LAB, 'ENTER')
         page.expect_text('#datasets', 'lab-data')
         yield page, lab, other
-        page.expect_no_complaints('/overview', '/health/report', '/catalog/', '/uploads', '/disks', '/workers')
+        page.expect_no_complaints(
+            '/overview', '/health/report', '/catalog/', '/uploads', '/edits/move', '/disks', '/workers')
 
 
 def local_file(bench, path, content):

@@ -542,11 +542,12 @@ class Balanced:
         return None if is_right else 'GET /%s/: %s' % (path.split('/')[1], answer.status)
 
     def remove(self):
-        answer = self._api.request('DELETE', '/pins/' + self._root)
+        removal = f'/pins/{self._root}?keep-for=none'
+        answer = self._api.request('DELETE', removal)
         if answer.status == 200:
             return None
         # The next round must find nothing of this one.
-        eventually(lambda: self._api.request('DELETE', '/pins/' + self._root).status == 200, 'it cannot be unpinned')
+        eventually(lambda: self._api.request('DELETE', removal).status == 200, 'it cannot be unpinned')
         return 'DELETE /pins/: %d' % answer.status
 
 

@@ -72,7 +72,7 @@ class History:
         """Removes the root of an upload and takes note of the answer."""
         root, told.root = told.root, None
         # From here on nobody knows, unless the answer says it.
-        answer = self.cluster.peers[through].api.request('DELETE', '/pins/' + root)
+        answer = self.cluster.peers[through].api.request('DELETE', f'/pins/{root}?keep-for=none')
         expect(answer.status == 200 or answer.status >= 500, 'a removal was answered %s', answer)
         told.is_removed = answer.status == 200
 

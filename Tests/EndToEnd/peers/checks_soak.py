@@ -240,7 +240,7 @@ class Work:
             time.sleep(0.05)
             return
         with root.lock:
-            answer = self._peer(generator).api.request('DELETE', '/pins/' + root.cid)
+            answer = self._peer(generator).api.request('DELETE', f'/pins/{root.cid}?keep-for=none')
             self.counts['removals' if answer.status == 200 else 'refused'] += 1
 
     def _kill(self, generator):

@@ -63,7 +63,7 @@ def rclone_gives_kubos_root_with_aligned_and_unaligned_parts(bench):
             {program} sync --error-on-no-transfer dataset ingestd:{bucket} || status=$?
             [ "$status" = 9 ]  # nothing was transferred''')
         expect(root == wanted, 'with %s parts the root is %s, not %s', bucket, root, wanted)
-        answer = service.daemon.api.request('DELETE', f'/catalog/{bucket}?owner=lab')
+        answer = service.daemon.api.request('DELETE', f'/catalog/{bucket}?owner=lab&keep-for=none')
         expect(answer.status == 200, 'cannot remove %s: %s', bucket, answer)
     eventually(lambda: not service.daemon.names('shards') + service.daemon.names('roots'), 'files are left')
     service.daemon.stop()
