@@ -7,14 +7,13 @@ import subprocess
 
 from browser import open_browser
 from catalog import mark
-from client import DONE, LOCAL, PARTIAL, REFUSED, Client
-from cluster import Cluster, VotingCluster, expect_in_time
-from daemon import CheckSkipped, expect
+from client import DONE, LOCAL, PARTIAL, Client
+from cluster import VotingCluster, expect_in_time
+from daemon import expect
 from disks.checks_capacity import expect_words, on_terminal
 from machines import Machines, run_ip
 from operations.checks_page import expect_value
 from ports import free_port
-from releases.checks_release import released_daemon, released_version
 
 
 def expect_matrix(client, *rows):
