@@ -2,7 +2,7 @@
 from browser import open_browser
 from catalog import mark
 from cluster import MIB
-from daemon import expect
+from daemon import eventually, expect
 from forms import Entry, add, random_bytes
 from operations.checks_page import expect_value
 from operations.checks_page_actions import await_closed_dialog, confirm
@@ -115,8 +115,10 @@ def a_large_file_is_read_in_pieces_and_again_from_any_offset(bench):
         with large.open('ab') as file:
             file.write(b'more')
         page.run('release()')
-        page.expect_text('#upload-status', 'large has changed')
-        expect(api.get_json('/catalog/set')['versions'] == 2, 'a part of the file was stored')
+        # Chromium ends an open file at its selected size, and so sends the selected bytes.
+        outcomes = 'large has changed', 'Nothing has changed'
+        eventually(lambda: any(text in str(page.texts('#upload-status')) for text in outcomes), 'it does not end')
+        expect(api.get_json('/catalog/set')['versions'] == 2, 'other bytes than the selected ones were stored')
 
 
 @mark('ci')
