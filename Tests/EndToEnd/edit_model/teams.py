@@ -125,7 +125,8 @@ class Teams:
         change, tags = self._inputs.object(), {'stage': self._inputs.new_name('stage')}
         self._sequence.writes.store(dataset, change)
         self._service.s3_write(S3Client.put_tags, f'{dataset.name}/{change.path}', tags)
-        change.attributes = dataclasses.replace(change.attributes, tags=tags)
+        tagged = dataclasses.replace(change, attributes=dataclasses.replace(change.attributes, tags=tags))
+        self._comparison.record_edit(dataset, 's3', [tagged])
         self._comparison.expect_bucket(dataset, [change.path])
         return f'S3 PUT and tag {dataset.name}/{change.path}'
 
