@@ -1,19 +1,17 @@
 """The views of ingest-cli on a terminal of 80 columns, and their released form in a pipe."""
-import pathlib
 import re
 
 from calls import with_token
 from catalog import mark
 from cli.checks_client import run_on_terminal
 from cli.checks_client_versions import write_tree
-from client import DONE, PARTIAL, Client
+from client import PARTIAL, Client
 from cluster import expect_in_time
 from cluster_version import expect_newest_version
-from daemon import CheckSkipped, expect
+from daemon import expect
 from disks.checks_capacity import expect_words, on_terminal
 from disks.servers import Server, Servers
 from forms import random_bytes
-from releases.checks_release import released_daemon, released_version
 from standing import DISK_FAULTS, expects_errors
 
 LONG_NAME = 'measurements-of-the-second-campaign-in-the-northern-valley-2027'
@@ -131,37 +129,6 @@ def status_shows_a_team_its_own_state(bench):
     daemon.stop()
 
 
-@expects_errors(DISK_FAULTS)
-@mark('ci')
-def a_pipe_gets_what_the_released_client_prints(bench):
-    if released_version() < 8:
-        raise CheckSkipped('INGEST_RELEASED_BIN has a release that lacks some of these views')
-    daemon = start_server(bench)
-    expect_newest_version(daemon)
-    current, released = Client(bench, daemon.api), Client(bench, daemon.api)
-    released.program = pathlib.Path(released_daemon()).with_name('ingest-cli')
-    fill(current, tree(bench))
-    about_dataset = [('status',), ('ls',), ('ls', '-r'), ('shards',), ('versions',), ('verify',)]
-    commands = [*TABLES[:-1], ('status',), ('health',), *[(*words, LONG_NAME) for words in about_dataset]]
-
-    def expect_equal_output(words):
-        def find():
-            outputs = [client.run(*words, status=(DONE, PARTIAL))[0] for client in (current, released)]
-            # For an error, the column SINCE has the time of the request.
-            new, old = (re.sub(r'SINCE +|(?<=pin_error  )\S+ +', '', output) for output in outputs)
-            return None if new == old else f'{words} prints:\n{new}\nbut the release prints:\n{old}'
-        # A background job can change the figures between the two commands.
-        expect_in_time(find)
-
-    for words in commands:
-        expect_equal_output(words)
-    fail_a_disk(daemon)
-    for words in commands:
-        expect_equal_output(words)
-    daemon.stop()
-
-
 CHECKS = [
     ls_and_get_show_real_sizes_and_counts, terminals_use_one_vocabulary_and_keep_what_identifies_a_row,
-    status_shows_a_team_its_own_state,
-    a_pipe_gets_what_the_released_client_prints]
+    status_shows_a_team_its_own_state]

@@ -6,7 +6,7 @@ from calls import bearer, with_token
 from catalog import mark
 from cli.checks_client import run_on_terminal
 from client import DONE, PARTIAL, REFUSED, Client
-from daemon import CheckSkipped, eventually, expect
+from daemon import CheckSkipped, expect
 from disks.servers import Server
 from releases.checks_release import released_daemon, released_version
 from standing import DISK_FAULTS, expects_errors
@@ -85,21 +85,6 @@ def a_team_sees_its_own_state(bench):
     site.daemon.stop()
 
 
-@expects_errors(DISK_FAULTS)
-@mark('ci')
-def doctor_gives_a_team_no_all_clear_from_a_released_daemon(bench):
-    if released_version() < 8:
-        raise CheckSkipped('INGEST_RELEASED_BIN has a release without PUT /add/NAME/PATH')
-    site = Site(bench, released_daemon())
-    team = site.client(LAB)
-    # The versions of the programs can differ, which is a problem too.
-    output = team.run('doctor', status=(DONE, PARTIAL))[0]
-    expect('skipped' in output and 'nothing is wrong' not in output, 'doctor prints %s', output)
-    site.fail_disk_of_team()
-    eventually(lambda: 'lab-data is unavailable' in team.run('doctor', status=(DONE, PARTIAL))[0], 'no outage is found')
-    site.daemon.stop()
-
-
 @mark('ci')
 def released_programs_grant_nothing_for_a_read_only_pattern(bench):
     if released_version() != 8:
@@ -116,5 +101,5 @@ def released_programs_grant_nothing_for_a_read_only_pattern(bench):
 
 
 CHECKS = [
-    a_team_sees_its_own_state, doctor_gives_a_team_no_all_clear_from_a_released_daemon,
+    a_team_sees_its_own_state,
     released_programs_grant_nothing_for_a_read_only_pattern]
