@@ -16,8 +16,9 @@ final class OrderOracle {
     private var writes: [Write] = []
     /// By path, the log index of its last change in the versions that was no commit.
     private var changedAt: [Int: Int] = [:]
-    /// The log index at which a direct edit put each file.
-    private var putAt: [Block: Int] = [:]
+    /// By path, the log index at which a direct edit first put each file there, or 0 if the path has
+    /// had that file before. A write that restores a basis is no conflict.
+    private var putAt: [Int: [Block: Int]] = [:]
 
     init(in world: World) { self.world = world }
 
@@ -32,7 +33,12 @@ final class OrderOracle {
     func noteVersion(_ version: FileTree, after previous: FileTree, isEdit: Bool) {
         for path in 0..<EditedDataset.pathCount where version[path] != previous[path] {
             changedAt[path] = index
-            if isEdit, let file = version[path], putAt[file] == nil { putAt[file] = index }
+            if let old = previous[path], putAt[path]?[old] == nil {
+                putAt[path, default: [:]][old] = 0
+            }
+            if isEdit, let file = version[path], putAt[path]?[file] == nil {
+                putAt[path, default: [:]][file] = index
+            }
         }
     }
 
@@ -49,7 +55,7 @@ final class OrderOracle {
                 guard changedAt[path, default: 0] < write.sequence else { continue }
                 world.report("a commit conflicts on a path that no other writer has changed")
             } else if let replaced, replaced != written,
-                putAt[replaced, default: 0] > write.sequence
+                putAt[path]?[replaced] ?? 0 > write.sequence
             {
                 world.report("a commit replaces a newer write without a conflict")
             }
