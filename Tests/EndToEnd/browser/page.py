@@ -40,7 +40,8 @@ class Page(abc.ABC):
         return self._driver.execute_async_script(script)
 
     def text(self, selector):
-        return self.run('return document.querySelector(arguments[0])?.innerText ?? ""', selector)
+        # Firefox returns nothing if the page reloads meanwhile, as it does after a sign-in.
+        return self.run('return document.querySelector(arguments[0])?.innerText', selector) or ''
 
     def texts(self, selector):
         return self.run('return [...document.querySelectorAll(arguments[0])].map(one => one.innerText)', selector)

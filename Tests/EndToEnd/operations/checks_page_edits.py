@@ -4,7 +4,7 @@ import contextlib
 from browser import open_browser
 from catalog import mark
 from cluster import MIB
-from daemon import expect
+from daemon import eventually, expect
 from forms import random_bytes
 from operations.checks_page import expect_value
 from operations.checks_page_actions import await_closed_dialog, confirm
@@ -165,7 +165,9 @@ def replacing_and_other_redundancy_are_explicit(bench):
             page.drop(local_file(bench, 'only.txt', content))
             page.expect_text('#upload-effect', 'Already there')
             page.click('#upload-advanced summary')
-            page.expect_text('#upload-redundancy', 'As the dataset (2 replicas)')
+            # Firefox has no inner text for a select element.
+            chosen = 'return document.querySelector("#upload-redundancy option:checked")?.label'
+            eventually(lambda: page.run(chosen) == 'As the dataset (2 replicas)', 'another redundancy is selected')
             page.click('#upload-redundancy option:nth-child(2)')
             page.picture('advanced-options')
             if closes_options:
