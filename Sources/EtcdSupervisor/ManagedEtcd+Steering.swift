@@ -147,9 +147,7 @@ extension ManagedEtcd {
         await observe(members.first(where: \.isLearner), leader: own, &learners)
         let found = try await client.range(EtcdRange(.beginning(keys.voters)))
         // The keys first: who has one was a member before.
-        let (records, version) = try await driver.read(.linearizable) {
-            ($0.members.map($0.summary), $0.clusterVersion)
-        }
+        let records = try await driver.read(.linearizable) { $0.members.map($0.summary) }
         var candidates: [VoterCandidate] = []
         for keyValue in found.keyValues {
             let name = String(decoding: keyValue.key.dropFirst(keys.voters.count), as: UTF8.self)
@@ -162,7 +160,7 @@ extension ManagedEtcd {
             }
             let url = String(decoding: keyValue.value, as: UTF8.self)
             var candidate = VoterCandidate(
-                record, url: url, clusterVersion: version, isLost: lost.contains(record.peer))
+                record, url: url, isLost: lost.contains(record.peer))
             if learners.timedOutURLs.contains(url) { candidate.status = .down }
             candidate.failureCount = learners.failureCount(of: url)
             candidates.append(candidate)

@@ -27,9 +27,9 @@ package struct VoterCandidate: Equatable, Sendable {
 }
 
 extension VoterCandidate {
-    package init(_ peer: PeerRecord, url: String, clusterVersion: Int, isLost: Bool) {
+    package init(_ peer: PeerRecord, url: String, isLost: Bool) {
         self.init(
-            peer: peer.peer, peerURL: url, site: VoterSite(peer, clusterVersion: clusterVersion))
+            peer: peer.peer, peerURL: url, site: VoterSite(peer))
         if peer.status != .up {
             status = isLost ? .lost : .down
         } else if peer.isDraining || peer.isInMaintenance {

@@ -14,15 +14,13 @@ package struct VoterSite: Equatable, Sendable {
         self.countsOnce = countsOnce
     }
 
-    /// Below cluster version 4, older peers may lead or report health, and they expect the number of
-    /// voters that results without zones and with every peer counted.
-    package init(_ peer: PeerRecord, clusterVersion: Int) {
+    package init(_ peer: PeerRecord) {
         let advertised = peer.addresses.first.flatMap { address in
             address.lastIndex(of: ":").map { String(address[..<$0]) }
         }
         self.init(
             host: peer.host ?? advertised ?? peer.peer.description,
-            zone: clusterVersion >= 4 ? peer.zone : nil,
-            countsOnce: clusterVersion >= 4 && peer.host != nil)
+            zone: peer.zone,
+            countsOnce: peer.host != nil)
     }
 }

@@ -253,9 +253,6 @@ final class ImportWorker: BackgroundWorker {
 
     /// It is only displayed, and the task itself notices an unreachable log.
     private func report(throttle: String?, of id: String, lease: UploadID) async {
-        guard (try? await environment.driver.read { $0.clusterVersion >= 6 }) == true else {
-            return
-        }
         let reason = throttle.map { Self.shortened("the source is throttling requests: \($0)") }
         try? await environment.perform(.throttled(id, lease: lease, reason: reason))
     }

@@ -40,7 +40,6 @@ package struct Imports: Sendable {
         body: @escaping () async throws -> ByteBuffer?
     ) async throws -> String {
         var parameters = try ImportParameters(parsing: query, now: .now)
-        try await maker.peer.versions.require(version: 4, for: "importing")
         try await maker.checkRoom()
         do {
             try parameters.nameEncoding.map(ArchiveOptions.check)

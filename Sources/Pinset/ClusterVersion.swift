@@ -6,6 +6,9 @@ package enum ClusterVersion {
     package static let first = 1
     /// The highest version that this program supports.
     package static let newest = 10
+    /// The versions at which a daemon serves requests: its own, and that of the previous release. On an
+    /// older state, it only upgrades.
+    package static let served = 9...newest
 }
 
 extension Command {
@@ -63,6 +66,8 @@ extension UploadOptions {
 }
 
 extension PinsetState {
+    package var isServed: Bool { ClusterVersion.served.contains(clusterVersion) }
+
     /// - Parameter members: The members whose support the proposer checked, ascending.
     mutating func activateVersion(_ version: Int, members: [PeerID]) throws(Refusal) -> Outcome {
         guard version > clusterVersion else { return .done }
@@ -72,10 +77,10 @@ extension PinsetState {
         guard members == self.members.map(\.peer) else {
             throw .badArgument("the membership changed before version \(version) was activated")
         }
-        let previous = clusterVersion
+        let previous = rules
         clusterVersion = version
-        if previous < 3, version >= 3 { migrateToVersion3() }
-        if previous < 4, version >= 4 {
+        if !previous.hasClaims, rules.hasClaims { migrateToVersion3() }
+        if !previous.hasPackedRows, rules.hasPackedRows {
             migrateDatasetsToVersion4()
             migrateShardRowsToVersion4()
             updateSharedShards()

@@ -5,20 +5,13 @@ import Multiformats
 /// When the cluster time is ahead of the clocks, either it came from a fast clock or the clocks
 /// are slow now. The state cannot tell which, so it keeps both dates.
 extension PinsetState {
-    /// Whether `resetTime` is available and would lose no date of a pin or version.
-    package func keepsDates(resettingTimeTo time: LogTime) -> Bool {
-        if clusterVersion >= 4 { return true }
-        return clusterVersion >= 2 && !roots.values.contains { $0.pinnedAt > time }
-            && !catalog.claims.values.contains { $0.createdAt > time }
-    }
-
     /// Whether a removal at or before a log index can still be undone.
     package func hasUndoWindow(openedBy index: LogIndex) -> Bool {
         catalog.removed.contains { key in claim(key.id)?.removal.map { $0.index <= index } == true }
     }
 
     package func hasDatesToRestore(after start: LogTime, through end: LogTime) -> Bool {
-        clusterVersion >= 4
+        rules.correctsDates
             && catalog.claims.values.contains {
                 $0.dateToRestore(after: start, through: end) != nil
             }

@@ -9,7 +9,7 @@ extension PinsetState {
             pin.pinnedAt = time
             setPin(pin)
         }
-        if clusterVersion >= 4 {
+        if rules.correctsDates {
             correctDates(after: time)
             correctLocks(at: time)
             // An internal draft keeps its date, from which a multipart upload expires.

@@ -22,12 +22,12 @@ package struct PinsetState: Sendable {
         if ranking == .tolerance, failureDomain == .disk {
             return AllocationRules.sharingHostsByTolerance
         }
-        if clusterVersion >= 8 {
+        if rules.placesByShares {
             return failureDomain == .disk
                 ? AllocationRules.sharingHostsWithShares : AllocationRules.withShares
         }
         if failureDomain == .disk { return AllocationRules.sharingHosts }
-        return clusterVersion >= 3 ? AllocationRules.hostsFirst : AllocationRules.first
+        return rules.hasPlacementRule ? AllocationRules.hostsFirst : AllocationRules.first
     }
     package internal(set) var modes: Set<ClusterMode> = []
 
@@ -125,13 +125,13 @@ package struct PinsetState: Sendable {
         logTime = max(logTime, proposedTime)
         dirty.header = true
         if let settled = settledAnswer(to: requestID) { return (settled, []) }
-        releaseBudget = clusterVersion >= 2 ? Self.sliceLimit : .max
+        releaseBudget = rules.releasesInSlices ? Self.sliceLimit : .max
         let firstGeneration = lastGeneration + 1
         let command = proposed.unattributed
         let baseline = beginAudit(of: command)
         // Cluster version 4 notes only the epoch, and only after a recovery.
         let epochStart = logIndex.epoch > 0 ? LogIndex(firstOf: logIndex.epoch) : nil
-        catalog.changePosition = clusterVersion >= 5 ? logIndex : epochStart
+        catalog.changePosition = rules.recordsChangePositions ? logIndex : epochStart
         let outcome = perform(proposed)
         catalog.changePosition = nil
         regroup()

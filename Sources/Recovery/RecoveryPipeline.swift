@@ -157,7 +157,7 @@ package struct RecoveryPipeline {
         }
         let rebuild = try StateRebuild(
             surveys, backup: saved, previous: keepsTokens ? previous : nil,
-            beginsEpoch: server.maxVersion >= 4, at: now)
+            version: server.maxVersion, at: now)
         try surveys[0].setAsideFiles(
             unusedBy: rebuild.state, in: files.makeFormerFolder, report: report)
         return Plan(
@@ -169,7 +169,8 @@ package struct RecoveryPipeline {
                 revoked: try RevokedTokens.revived(in: rebuild.state, directory: server.directory),
                 suspended: rebuild.suspended, conflicts: rebuild.conflicts,
                 missing: rebuild.missing,
-                unseen: rebuild.unseen, time: now)
+                unseen: rebuild.unseen, hasUnsequencedRecords: rebuild.hasUnsequencedRecords,
+                time: now)
             return report.lines + (keepsTokens ? report.namelessOwnerLines : [])
                 + (log == nil ? try report.keyLines(of: server.peer) : [])
         }

@@ -270,7 +270,7 @@ package final class EtcdLog: ClusterLog {
         return index
     }
 
-    package func use(clusterVersion: Int) { head.use(clusterVersion: clusterVersion) }
+    package func use(_ rules: ReplayRules) { head.use(rules) }
 
     package func expect(_ requestID: RequestID, at index: LogIndex) {
         lastApplied.withLock { $0 = (index, requestID) }

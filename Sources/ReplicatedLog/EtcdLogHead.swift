@@ -17,7 +17,7 @@ final class EtcdLogHead: Sendable {
         self.keys = keys
     }
 
-    func use(clusterVersion: Int) { isTrusted.store(clusterVersion >= 2, ordering: .relaxed) }
+    func use(_ rules: ReplayRules) { isTrusted.store(rules.updatesLogHead, ordering: .relaxed) }
 
     func index(of revision: UInt64) -> LogIndex {
         LogIndex(rawValue: revision + offset.load(ordering: .relaxed))

@@ -75,7 +75,7 @@ package final class LogArchive: StateHistory {
                 try snapshots.keep(path, at: state.appliedIndex)
                 return state
             }
-            guard state.isAudited else { return state }
+            guard state.rules.isAudited else { return state }
             // Before the state is adopted, so that the trail never has a gap.
             try await driver.completeAuditTrail(through: state.appliedIndex) {
                 try await client.auditEntries(after: $0, of: peer, at: address)

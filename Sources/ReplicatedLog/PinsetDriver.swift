@@ -32,8 +32,6 @@ package actor PinsetDriver: ReplicatedState {
     private let pending: PendingAnswers
     /// Read without entering the actor.
     private let logResponded = Atomic(true)
-    /// Whether commands carry their actors. Read without entering the actor.
-    private let isAudited: Atomic<Bool>
     private let published: PublishedState
     private var inboxes: [EffectInbox] = []
     /// Set while the state has transactions that are not synced. Unstructured, because it must run
@@ -83,7 +81,6 @@ package actor PinsetDriver: ReplicatedState {
         self.executor = executor
         self.store = store
         published = PublishedState(state)
-        isAudited = Atomic(state.isAudited)
         self.log = log
         self.logger = logger
         self.clock = clock
@@ -102,7 +99,7 @@ package actor PinsetDriver: ReplicatedState {
         do {
             try await checkHistory()
             while true {
-                log.use(clusterVersion: state.clusterVersion)
+                log.use(state.rules)
                 if let last = state.request(at: state.appliedIndex) {
                     log.expect(last, at: state.appliedIndex)
                 }
@@ -163,7 +160,6 @@ package actor PinsetDriver: ReplicatedState {
                         metadata: ["index": "\(entry.index)", "released": "\(released)"])
                 }
             }
-            isAudited.store(contents.state.isAudited, ordering: .relaxed)
             return contents.state.drainChanges()
         }
         count(effects)
@@ -195,7 +191,6 @@ package actor PinsetDriver: ReplicatedState {
         }
         try store.replace(with: snapshot)
         try syncIfDeferred()
-        isAudited.store(snapshot.isAudited, ordering: .relaxed)
         _ = published.update { exchange(&$0.state, with: snapshot) }
         logger.notice(
             "installed a state snapshot from another peer",
@@ -311,9 +306,7 @@ extension PinsetDriver {
 
     private nonisolated func attributing(_ command: Command) -> Command {
         let actors = AuditActor.current
-        guard command.needsActor, !actors.isEmpty, isAudited.load(ordering: .relaxed) else {
-            return command
-        }
+        guard command.needsActor, !actors.isEmpty else { return command }
         return .attributed(command, by: actors)
     }
 

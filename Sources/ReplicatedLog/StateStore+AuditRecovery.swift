@@ -33,7 +33,7 @@ extension StateStore {
                 failures.append(error)
             }
         }
-        if state.isAudited { batch.append(.recovery(at: state.appliedIndex, time: time)) }
+        if state.rules.isAudited { batch.append(.recovery(at: state.appliedIndex, time: time)) }
         // A batch that could not be saved is still here, so this reports a failure of this store.
         try addAuditEntries(batch)
         return failures

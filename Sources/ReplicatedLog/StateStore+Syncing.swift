@@ -88,7 +88,7 @@ extension PinsetState {
     func needsImmediateSync(after effects: [Effect]) -> Bool {
         effects.contains { effect in
             guard case .uploadEnded(let id) = effect, let layer = layer(id) else { return false }
-            return clusterVersion < 4 || layer.shardCount > ShardFiles.recordedShardCount
+            return layer.shardCount > ShardFiles.recordedShardCount
         }
     }
 }

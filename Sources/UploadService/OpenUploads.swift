@@ -182,7 +182,7 @@ package actor OpenUploads {
     /// An upload that was opened before cluster version 6 has its lease only in the journal.
     private func recordLease(of id: UploadID, seconds: Int) async throws {
         let driver = maker.peer.driver
-        guard try await driver.read({ $0.clusterVersion >= 6 && $0.upload(id)?.lease == nil }),
+        guard try await driver.read({ $0.upload(id)?.lease == nil }),
             try await maker.opening(of: id).isLocalJob != true
         else { return }
         try await driver.performUnlessEnded(.lease(.grant(id, leaseSeconds: seconds)))

@@ -169,7 +169,7 @@ package final class SingleRequestUpload {
         var (options, token) = try await maker.admit(parameters, author: request.author)
         options.expectedByteCount = request.expectedByteCount
         let session = maker.makeSession(
-            id, options, parameters, token: token, base: nil, isIndexed: true, isResumable: false,
+            id, options, parameters, token: token, base: nil, isResumable: false,
             buffers: true, log: request.log)
         session.report = request.report
         return session

@@ -24,7 +24,6 @@ extension UploadMaker {
         _ cid: CID, _ pin: PinParameters, by token: TokenRecord?, owner: String? = nil,
         source: Claim? = nil
     ) async throws -> ClaimResult {
-        try await peer.versions.require(version: 3, for: "adding a stored root to a dataset")
         let now = try await beginChange()
         let pin = try await inheritingCIDOptions(
             pin, ofRoot: cid, source: source, by: token, owner: owner)
@@ -84,7 +83,7 @@ extension UploadMaker {
         guard let version else { return try await add() }
         let options = try await options(for: pin, by: token, owner: owner)
         let repeated = try await peer.driver.read {
-            $0.clusterVersion >= 4 ? $0.repeatedClaim(on: version.root, by: options) : nil
+            $0.repeatedClaim(on: version.root, by: options)
         }
         let result = try await add()
         if let repeated, repeated.version?.dataset == version.version?.dataset {
@@ -147,7 +146,6 @@ extension UploadMaker {
         let end = LogTime(millisecondsSinceEpoch: now + Self.undoWindowMilliseconds)
         let (commands, roots) = try await peer.driver.read { state -> ([Command], [CID]) in
             let roots = Set(pins.compactMap { state.root($0.root)?.root }).sorted()
-            guard state.hasClaims else { return (roots.map { .removeRoot($0, until: end) }, roots) }
             let ids = pins.flatMap { state.claims(of: $0) }.map(\.id)
             return (
                 ids.isEmpty ? [] : [.catalog(.removeClaims(ids, until: end, keeping: []))], roots

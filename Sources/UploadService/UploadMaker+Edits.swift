@@ -15,7 +15,6 @@ extension UploadMaker {
         for parameters: AddParameters, by token: TokenRecord?, owner: String? = nil,
         defaultCIDOptions: String? = nil
     ) async throws -> EditDestination {
-        try await peer.versions.require(version: 3, for: "editing a dataset")
         let draft = parameters.target?.draft
         if draft != nil, parameters.pin.expiry != nil {
             throw ParameterError.contradiction("an expiry", "draft", advice: "drafts do not expire")
@@ -80,7 +79,6 @@ extension UploadMaker {
     }
 
     private func checkMayBeTemporary(_ draft: String?) async throws {
-        try await peer.versions.require(version: 9, for: "a temporary draft")
         guard draft == DraftID.objects else { return }
         throw ParameterError.contradiction(
             "temporary", "draft=\(DraftID.objects)",

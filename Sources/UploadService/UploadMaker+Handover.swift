@@ -64,7 +64,6 @@ extension UploadMaker {
 
     /// Releases the shards of an upload that have these keys, and waits briefly for their space.
     package func releaseShards(_ keys: Set<Key32>, of id: UploadID) async throws {
-        try await peer.versions.require(version: 8, for: "releasing shards of an upload")
         let cids = try await peer.driver.read { state in
             Set(state.writtenShards(of: id).compactMap(\.self))
                 .filter { keys.contains($0.multihashKey32) }.sorted()

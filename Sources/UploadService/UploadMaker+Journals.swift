@@ -14,13 +14,6 @@ extension UploadMaker {
         -> UploadEngine
     {
         let parameters = try opening.parameters()
-        if parameters.format == .tar {
-            // Earlier releases cannot read its journal.
-            try await peer.versions.require(version: 4, for: "a resumable upload of an archive")
-        }
-        if opening.leader != nil {
-            try await peer.versions.require(version: 7, for: "an upload with several streams")
-        }
         return try await withNewSession(
             id, parameters, author: opening.author, expectedByteCount: opening.length,
             isResumable: true, leaseSeconds: opening.isLocalJob == true ? nil : leaseSeconds,

@@ -19,16 +19,9 @@ extension UploadMaker {
     ) async throws -> UploadOptions {
         let pin = parameters.pin
         try Self.checkRestriction(of: token, name: pin.name)
-        if let item = pin.version.itemsThatNeedADataset.first {
-            try await peer.versions.require(version: 3, for: "the parameter \(item.name)")
-        } else if token?.isRestricted == true {
-            // An add at version 2 would change the pin that another dataset has on the same root.
-            try await peer.versions.require(version: 3, for: "adding with a restricted token")
-        }
         if pin.replication.isAutomatic {
             try await peer.versions.require(version: 10, for: "automatic redundancy")
         }
-        if pin.compress == true { try await peer.versions.require(version: 4, for: "compression") }
         let options = try await refusing {
             try await peer.driver.read(.applied) { state in
                 let options = try self.options(
@@ -84,20 +77,16 @@ extension UploadMaker {
         case nil: break
         }
         if let owner { options.owner = state.currentOwner(owner) }
-        guard state.hasClaims else { return options }
         var request = ClaimRequest(parameters, author: author)
         let id = parameters.datasetID.map(DatasetID.init)
         let existing = state.dataset(id, orNamed: pin.name, owner: options.owner)
-        var adoptsDefault = false
-        if state.clusterVersion >= 4 {
-            let kept = existing.flatMap {
-                $0.policy.compresses ?? ($0.lastNumber > 0 ? false : nil)
-            }
-            options.compresses = pin.compress ?? kept ?? compressesByDefault
-            request.setsCompression = pin.compress != nil
-            // The default becomes the policy of a new dataset, but changes no existing plain pin.
-            adoptsDefault = kept == nil && compressesByDefault && !pin.name.isEmpty
+        let kept = existing.flatMap {
+            $0.policy.compresses ?? ($0.lastNumber > 0 ? false : nil)
         }
+        options.compresses = pin.compress ?? kept ?? compressesByDefault
+        request.setsCompression = pin.compress != nil
+        // The default becomes the policy of a new dataset, but changes no existing plain pin.
+        let adoptsDefault = kept == nil && compressesByDefault && !pin.name.isEmpty
         if var dataset = existing {
             options.name = dataset.name
             dataset.policy.redundancy = state.redundancy(of: dataset)
@@ -109,9 +98,9 @@ extension UploadMaker {
         } else if id != nil {
             throw Refusal.catalog(.datasetGone(pin.name))
         }
-        request.isEdit = parameters.target != nil && state.clusterVersion >= 4
-        request.refusesWeakerPlacement = refusesWeakerPlacement && state.clusterVersion >= 8
-        request.keepsNamesUnique = !pin.name.isEmpty && names.applies(in: state)
+        request.isEdit = parameters.target != nil
+        request.refusesWeakerPlacement = refusesWeakerPlacement
+        request.keepsNamesUnique = !pin.name.isEmpty && names.requiresUniqueNames
         request.keepsRedundancy = !mayLower && pin.setsPolicy && state.clusterVersion >= 10
         options.request = request
         options = state.bindingDataset(options)
@@ -137,7 +126,6 @@ extension UploadMaker {
 
     /// - Throws: If the cluster cannot store shards with the policy's erasure code.
     private func checkErasure(of policy: AllocationPolicy) async throws {
-        try await peer.versions.require(version: 2, for: "erasure coding")
         try await refusing { try await peer.driver.read { try $0.checkHosts(for: policy) } }
     }
 

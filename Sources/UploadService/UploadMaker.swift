@@ -84,10 +84,9 @@ package final class UploadMaker: Sendable {
             if leader == nil {
                 try await checkProtection(of: options.expectedByteCount ?? 0, options)
             }
-            let isIndexed = try await peer.driver.read { $0.clusterVersion >= 2 }
             let session = makeSession(
                 id, options, parameters, token: token, base: base, inherited: inherited,
-                isIndexed: isIndexed, isResumable: isResumable, leaseSeconds: leaseSeconds,
+                isResumable: isResumable, leaseSeconds: leaseSeconds,
                 leader: leader, log: log)
             do {
                 return try await open(session)
@@ -128,7 +127,8 @@ package final class UploadMaker: Sendable {
 
     func makeSession(
         _ id: UploadID, _ options: UploadOptions, _ parameters: AddParameters, token: TokenRecord?,
-        base: UploadBase?, inherited: InheritedBlocks? = nil, isIndexed: Bool, isResumable: Bool,
+        base: UploadBase?, inherited: InheritedBlocks? = nil, isIndexed: Bool = true,
+        isResumable: Bool,
         leaseSeconds: Int? = nil, leader: UploadID? = nil, buffers: Bool = false, log: Logger
     ) -> UploadSession {
         var plan = plan(id, options, parameters, token: token)

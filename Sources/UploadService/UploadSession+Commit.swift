@@ -194,7 +194,6 @@ extension UploadSession {
     private func commit(_ first: CommitMachine.Content, with others: [CID], newShards: [CID])
         async throws -> [ImportedEntry]
     {
-        try await peer.versions.require(version: 2, for: "importing a CAR with several roots")
         guard let index = layer.index else {
             throw UploadServiceError.resumeDataLost(
                 reason:

@@ -135,7 +135,7 @@ final class UploadSession: BlockSink {
         guard writer.plan.leader != nil else { return }
         let command = Command.lease(.noteNodes(id))
         let isDue = try await peer.driver.read { [id] in
-            $0.clusterVersion >= command.requiredVersion && $0.upload(id)?.storesOnlyLeaves == true
+            $0.upload(id)?.storesOnlyLeaves == true
         }
         // An upload that has ended seals nothing more.
         if isDue { try await peer.driver.performUnlessEnded(command) }

@@ -138,13 +138,10 @@ struct RestoreCommand: AsyncParsableCommand {
             print(
                 "pins and cluster-wide tokens were not restored: this peer gets them from the cluster"
             )
-            // A recovery in place activates cluster version 4.
-            let advice =
-                configuration.maxVersion >= 4
-                ? "follow \"Recover in place\" in the manual: ingestd recover --from-disks, with "
-                    + "the surveys of all other servers and"
-                : "run on one of them: ingestd recover --data \(directory) --force-new-cluster"
-            print("if every peer has lost its state, \(advice) --from-backup \(folder)")
+            print(
+                "if every peer has lost its state, follow \"Recover in place\" in the manual: ingestd "
+                    + "recover --from-disks, with the surveys of all other servers and --from-backup \(folder)"
+            )
         } else if try StateFiles(in: directory).loadUsableIndex(report: { print($0) }) == nil {
             try await disks.withServer(configuration, values, peer: saved.peer) {
                 try await RecoveryPipeline($0, backup: folder) { print($0) }.run(

@@ -52,9 +52,6 @@ struct DisksCommand: AsyncParsableCommand {
             }
             let values = try await settings.values()
             let configuration = try settings.configuration(values)
-            guard configuration.maxVersion >= 4 else {
-                throw ConfigurationError.disksNeedVersion(given: values.text(.maxVersion))
-            }
             try DiskOwner(configuration, peer: peer).add(paths, in: values)
             await printRedundancy(of: peer)
             print("a running daemon attaches disks within seconds; check with: ingest-cli disks ls")

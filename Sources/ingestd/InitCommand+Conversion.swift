@@ -106,11 +106,6 @@ extension InitCommand {
                     + "a cluster, omit --secret-file, because the secret must keep its CA and S3 keys"
             )
         }
-        // Earlier peers cannot follow a log whose indexes have an offset.
-        if let version = Int(values.text(.maxVersion)), version < 4 {
-            throw ValidationError(
-                "a conversion needs cluster version 4; unset \(Setting.maxVersion.name)")
-        }
     }
 
     // MARK: Plan

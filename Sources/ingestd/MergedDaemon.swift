@@ -29,7 +29,7 @@ struct MergedDaemon {
             throw DiskError.notInCluster(path)
         }
         guard let state else { return }
-        guard state.clusterVersion >= 4 else {
+        guard state.rules.hasDisks else {
             throw DiskError.oldVersion(path, state.clusterVersion)
         }
         let disks = state.holders(of: peer).compactMap(\.disk?.path)

@@ -70,7 +70,7 @@ struct RecoverCommand: AsyncParsableCommand {
             """
             A directory created by `ingestd backup`, or backup.directory for its newest backup. With \
             --from-disks, it adds the tokens. With --force-new-cluster, an empty etcd starts from its \
-            state, without later versions; use that only before cluster version 4.
+            state, without later versions; prefer --from-disks.
             """, valueName: "backup"))
     var fromBackup: String?
 
@@ -175,9 +175,6 @@ struct RecoverCommand: AsyncParsableCommand {
                     "\(directory) belongs to a standalone daemon, which needs only --from-disks")
             }
             try RebuildCommand.checkIsAlone(directory)
-        case (_, true) where configuration.maxVersion < 4:
-            throw ValidationError(
-                "a recovery in place needs cluster version 4; unset \(Setting.maxVersion.name)")
         case (_, true), (.managed, _): break
         case (.given, _) where join != nil: break
         default:

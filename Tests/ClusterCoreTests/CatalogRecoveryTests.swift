@@ -13,7 +13,7 @@ struct CatalogRecoveryTests {
         millisecondsSinceEpoch: LogTime.wallClock().millisecondsSinceEpoch + 86_400_000)
 
     @Test func recordsAloneRestoreVersionsTagsPoliciesAndOwners() async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             let token = TokenRecord("first", name: "lab", scopes: [.ingest])
             try await peer.perform(.addToken(token))
             var request = ClaimRequest()
@@ -42,7 +42,7 @@ struct CatalogRecoveryTests {
     }
 
     @Test func aNewVersionRewritesNoEarlierRecordEvenAfterARestart() async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             for content in ["a", "b"] { try await peer.add(content, name: "set") }
             let before = try peer.roots.loadAll().map(\.file)
             try await peer.add("c", name: "set")
@@ -57,7 +57,7 @@ struct CatalogRecoveryTests {
     }
 
     @Test func theNumberOfADeletedNewestVersionIsNotReused() async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             for content in ["a", "b"] { try await peer.add(content, name: "set") }
             try await peer.change(.removeClaims([peer.version(2).id], until: nil, keeping: []))
             let rebuilt = try await peer.rebuilt()
@@ -90,7 +90,7 @@ struct CatalogRecoveryTests {
 
     @Test(arguments: ["a", "b"])
     func anUnacknowledgedAddBecomesTheNewestVersion(content: String) async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.add("a", name: "other")
             try await peer.add("c", name: "set")
             var request = ClaimRequest()
@@ -106,7 +106,7 @@ struct CatalogRecoveryTests {
     }
 
     @Test func theNewerRecordDecidesARenameAndAMovedTag() async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             let old = try await peer.add("a", name: "set")
             try await peer.add("b", name: "set")
             try await peer.change(.addTag(peer.version(1).id, "paper"))
@@ -128,7 +128,7 @@ struct CatalogRecoveryTests {
     }
 
     @Test func aNumberOnTwoRootsStaysWithTheNewerRecord() async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.add("a", name: "set")
             let lost = try await peer.add("b", name: "set")
             let newer = try await peer.add("c", name: "set")
@@ -144,11 +144,11 @@ struct CatalogRecoveryTests {
     }
 
     @Test func recordsOfTwoClustersWithEqualIDsLoseNothing() async throws {
-        try await RecordingPeer.run(version: 3) { first in
+        try await RecordingPeer.run { first in
             for (content, name) in [("a", "one"), ("b", "both"), ("shared", "left")] {
                 try await first.add(content, name: name)
             }
-            try await RecordingPeer.run(version: 3) { second in
+            try await RecordingPeer.run { second in
                 // Upload IDs derive from the log index, and must differ from those of the first.
                 for _ in 0..<20 { try await second.perform(.releaseShards) }
                 for (content, name) in [("c", "two"), ("d", "both"), ("shared", "right")] {
@@ -182,7 +182,7 @@ struct CatalogRecoveryTests {
     }
 
     @Test func aBackupSuppliesTheDatasetsThatHaveNoVersion() async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.add("a", name: "set")
             try await peer.change(.removeClaims([peer.version(1).id], until: nil, keeping: []))
             let backup = try await peer.state()
@@ -194,7 +194,7 @@ struct CatalogRecoveryTests {
 
     @Test(arguments: [false, true])
     func aPrunedVersionStaysRestorableAfterALongOutage(hasBackup: Bool) async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             for content in ["a", "b"] { try await peer.add(content, name: "set") }
             try await peer.keep(last: 1)
             try await peer.change(.removeClaims([peer.version(1).id], until: tomorrow, keeping: []))

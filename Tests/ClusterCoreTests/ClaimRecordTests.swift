@@ -11,7 +11,7 @@ import Testing
 /// The datasets `set0` to `set11` have the same root, so the last four claims have their own records.
 struct ClaimRecordTests {
     private func withCrowdedRoot(
-        version: Int = 4, _ body: (RecordingPeer, CID) async throws -> Void
+        version: Int = ClusterVersion.newest, _ body: (RecordingPeer, CID) async throws -> Void
     ) async throws {
         try await RecordingPeer.run(version: version) { peer in
             for number in 0..<12 { try await add("set\(number)", to: peer) }
@@ -148,7 +148,7 @@ struct ClaimRecordTests {
     }
 
     @Test func eachLiveClaimCountsAgainstItsOwner() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             var charges: [Int] = []
             for name in "abcdefghijkl" {
                 try await add(String(name), to: peer)

@@ -17,7 +17,7 @@ struct ClusterOfDisks {
                 capacityByteCount: 0)
             apply(.joinPeer(join))
         }
-        apply(.activateVersion(4, members: peers.sorted()))
+        apply(.activateVersion(ClusterVersion.newest, members: peers.sorted()))
         for (peer, count) in zip(peers, diskCounts) {
             apply(.disk(.configure(peer, storesShards: false, failureDomain: .disk)))
             let first = peers.count + disks.joined().count

@@ -32,7 +32,7 @@ struct DeliveryMachineTests {
                     replacesStorage: false)
                 apply(.joinPeer(join))
             }
-            apply(.activateVersion(2, members: peers.sorted()))
+            apply(.activateVersion(ClusterVersion.newest, members: peers.sorted()))
             let options = UploadOptions(
                 name: "", policy: try AllocationPolicy(redundancy), shardLimitByteCount: nil,
                 coordinator: coordinator)

@@ -94,7 +94,7 @@ struct DiskFactsTests {
     }
 
     @Test func aDiskThatMissedAChangeAndItsReversalOutranksOneWithOnlyTheChange() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             try await Self.recorder(of: peer).record()
             try await peer.perform(.setMode(.readOnly, isOn: true))
             let changed = try await peer.state()
@@ -107,7 +107,7 @@ struct DiskFactsTests {
     }
 
     @Test func aCorruptPageGetsAllOfItsFactsAgain() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let (recorder, directory) = (try Self.recorder(of: peer), peer.fixture.directory)
             try await peer.add("a", name: "first")
             await recorder.record()

@@ -11,7 +11,7 @@ struct DiskRepairTests {
     private func degraded(diskCount: Int, shardCount: Int, erasure: String? = nil) throws
         -> (RepairScenario, disks: [PeerID])
     {
-        var cluster = try RepairScenario(peerCount: 1, version: 4)
+        var cluster = try RepairScenario(peerCount: 1)
         cluster.checksStrength = false
         let disks = try cluster.addDisks(diskCount)
         for number in 0..<shardCount {
@@ -45,7 +45,7 @@ struct DiskRepairTests {
     }
 
     @Test func aBatchOfRebuildsForADrainLeavesSpaceForUploads() throws {
-        var cluster = try RepairScenario(peerCount: 4, version: 5)
+        var cluster = try RepairScenario(peerCount: 4)
         for number in 0..<24 {
             try cluster.convert(cluster.add("\(number)", replicas: 2), to: "2+1")
         }
@@ -80,7 +80,7 @@ struct DiskRepairTests {
 
     @Test func idleDisksShareTheirSearches() throws {
         let counts = try [2, 24].map { diskCount in
-            var cluster = try RepairScenario(peerCount: 1, version: 4)
+            var cluster = try RepairScenario(peerCount: 1)
             _ = try cluster.addDisks(diskCount)
             _ = try cluster.add("a", replicas: 2)
             try cluster.run(seconds: 60)
@@ -99,14 +99,13 @@ struct DiskRepairTests {
         #expect(cluster.state.missingFiles(lost: [disks[0]]).fileCount == 0)
     }
 
-    @Test(arguments: [3, 4])
-    func lossesAreReportedInBatchesFromVersion4(version: Int) throws {
-        var cluster = try RepairScenario(peerCount: 1, version: version)
+    @Test func lossesAreReportedInBatches() throws {
+        var cluster = try RepairScenario(peerCount: 1)
         let shards = try (0..<5).map { try cluster.add("\($0)", replicas: 1) }
         let commands = cluster.state.commands(
             markingDamaged: Dictionary(uniqueKeysWithValues: shards.map { ($0, 0) }),
             on: cluster.peers[0])
-        #expect(commands.count == (version == 4 ? 1 : 5))
+        #expect(commands.count == 1)
         for command in commands {
             #expect(try Command(decoding: command.encoded) == command)
             try cluster.apply(command)

@@ -10,7 +10,7 @@ struct EditMachineTests {
     /// The dataset goes from one replica to two after the commit's request has arrived.
     @Test(arguments: [false, true])
     func aCommitFollowsARaiseUnlessItSetsTheRedundancy(setsRedundancy: Bool) async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.write("w")
             var options = try StoreFixture.options("set")
             options.request = ClaimRequest()

@@ -14,7 +14,7 @@ struct LayerRecoveryTests {
     private func withTwoVersions(_ body: (RecordingPeer, _ second: CID) async throws -> Void)
         async throws
     {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.add("a", name: "set", intent: RecordingPeer.intent)
             let second = try await peer.stack("b")
             try await peer.recorder.record(second)
@@ -97,7 +97,7 @@ struct LayerRecoveryTests {
     }
 
     @Test func oneFilePerWriteRebuildsADatasetThatHasOnlyADraft() async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             for content in ["x", "y"] {
                 try await peer.recorder.recordWrite(of: peer.write(content))
             }
@@ -110,7 +110,7 @@ struct LayerRecoveryTests {
     }
 
     @Test func aRenameReachesTheRecordsOfADraft() async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.recorder.recordWrite(of: peer.write("x"))
             let dataset = try await peer.draft("d").id.dataset
             try await peer.perform(.catalog(.renameDataset(dataset, "new")))
@@ -150,7 +150,7 @@ struct LayerRecoveryTests {
 
     @Test(arguments: [false, true])
     func aMergedWriteTakesThePlaceOfItsSources(areSourcesDeleted: Bool) async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.recorder.recordWrite(of: peer.write("x"))
             let last = try await peer.write("y")
             try await peer.mergeWrites()
@@ -167,7 +167,7 @@ struct LayerRecoveryTests {
 
     @Test(arguments: [false, true])
     func aWriteWithoutItsLayersIsLostOnlyIfItHasNoSuccessor(hasSuccessor: Bool) async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.recorder.recordWrite(of: peer.writeWithPayload())
             let write = try await peer.draft("d").writes[0]
             let stale = try peer.roots.loadAll().filter { $0.file.layer?.write != nil }
@@ -181,7 +181,7 @@ struct LayerRecoveryTests {
     }
 
     @Test func aCompactedWriteIsRecordedUnderItsNewID() async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             let upload = try await peer.write("x")
             try await peer.recorder.recordWrite(of: upload)
             try await peer.compact([upload], in: upload.stackID)
@@ -193,7 +193,7 @@ struct LayerRecoveryTests {
     }
 
     @Test func aFailedRecordFailsTheWrite() async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             let upload = try await peer.write("x")
             try FileSystem.removeTree(peer.fixture.directory + "/roots")
             await #expect(throws: IOError.self) { try await peer.recorder.recordWrite(of: upload) }

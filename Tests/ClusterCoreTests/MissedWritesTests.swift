@@ -28,7 +28,7 @@ struct MissedWritesTests {
     }
 
     @Test func everyEarlierStateOfTheLogIsCompleted() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let start = try await peer.state()
             try await peer.add("a", name: "set", intent: RecordingPeer.intent)
             try await peer.stack("b")
@@ -57,7 +57,7 @@ struct MissedWritesTests {
     }
 
     @Test func aMissedClaimOnAKnownRootRevivesNoDeletedOne() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             for number in 0..<11 {
                 try await peer.add("a", name: "set\(number)", intent: RecordingPeer.intent)
             }
@@ -75,7 +75,7 @@ struct MissedWritesTests {
     }
 
     @Test func aReusedNameOmitsOnlyItsOwnDataset() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.add("a", name: "set", intent: RecordingPeer.intent)
             let survivor = try await peer.state()
             let id = try #require(survivor.dataset(named: "set", owner: nil)?.id)
@@ -100,10 +100,10 @@ struct MissedWritesTests {
     }
 
     @Test func theRecordsOfAnotherClusterAreRefused() async throws {
-        try await RecordingPeer.run(version: 4) { own in
+        try await RecordingPeer.run { own in
             try await own.add("a", name: "set")
             let survivor = try await own.state()
-            try await RecordingPeer.run(version: 4) { other in
+            try await RecordingPeer.run { other in
                 for _ in 0..<20 { try await other.perform(.releaseShards) }
                 try await other.add("b", name: "other")
                 #expect(throws: RebuildError.self) { try restore(survivor, from: other) }

@@ -15,7 +15,7 @@ struct RecordedCommitsTests {
         _ body: (inout PinsetState, _ before: RootRecordFile, _ after: RootRecordFile) throws ->
             Void
     ) async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             let options = try StoreFixture.options("set")
             let (id, shard) = try await peer.seal("content", options)
             var lagging = try await peer.state()
@@ -53,7 +53,7 @@ struct RecordedCommitsTests {
     }
 
     @Test func aStartRepeatsTheCommitsOfItsRecords() async throws {
-        try await RecordingPeer.run(version: 3) { peer in
+        try await RecordingPeer.run { peer in
             let (id, shard) = try await peer.seal("content", try StoreFixture.options("set"))
             let commit = UploadCommit(
                 root: try StoreFixture.block("root").cid,

@@ -32,7 +32,9 @@ struct RecordingPeer {
             peer: join.peer, driver: driver, roots: roots, log: Logger(label: "test"))
     }
 
-    static func run(version: Int = 2, _ body: (RecordingPeer) async throws -> Void) async throws {
+    static func run(
+        version: Int = ClusterVersion.newest, _ body: (RecordingPeer) async throws -> Void
+    ) async throws {
         let peer = try await RecordingPeer()
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await peer.driver.run() }
@@ -59,7 +61,7 @@ struct RecordingPeer {
         try #require(outcome.refusal == nil)
     }
 
-    func activate(_ version: Int = 2) async throws {
+    func activate(_ version: Int = ClusterVersion.newest) async throws {
         try await perform(.activateVersion(version, members: [join.peer]))
     }
 

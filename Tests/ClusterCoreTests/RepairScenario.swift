@@ -33,7 +33,7 @@ struct RepairScenario {
     private var now = Duration.zero
 
     /// - Parameter hosts: The host labels of the first peers.
-    init(peerCount: Int, hosts: [String] = [], version: Int = 3) throws {
+    init(peerCount: Int, hosts: [String] = [], version: Int = ClusterVersion.newest) throws {
         peers = try (1...peerCount).map {
             try PeerID(publicKey: [UInt8](repeating: UInt8($0), count: 32))
         }

@@ -19,7 +19,7 @@ struct RepeatedRecoveryTests {
     }
 
     @Test func lateSettingsReturnUnlessTheyHaveChangedSince() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let root = try await peer.add("a", name: "set", expireAt: Self.days(1))
             let stale = try await Disk(of: peer)
             let claim = try #require(try await peer.state().claims(on: root).first)
@@ -58,7 +58,7 @@ struct RepeatedRecoveryTests {
 
     @Test(arguments: [false, true])
     func aLateTagMovesUnlessItWasSetAgain(isSetAgain: Bool) async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             var claims: [Claim] = []
             for content in ["a", "b", "c"] {
                 let root = try await peer.add(content, name: "set")
@@ -82,7 +82,7 @@ struct RepeatedRecoveryTests {
 
     @Test(arguments: [false, true])
     func aLateLockOutranksALaterDeletion(isRootShared: Bool) async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let root = try await peer.add("a", name: "set")
             let claim = try #require(try await peer.state().claims(on: root).first)
             if isRootShared { try await peer.add("a", name: "other") }
@@ -97,7 +97,7 @@ struct RepeatedRecoveryTests {
     }
 
     @Test func aFastClockEndsNoLateLock() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let root = try await peer.add("a", name: "set")
             let claim = try #require(try await peer.state().claims(on: root).first)
             let (stale, end) = (try await Disk(of: peer), Self.days(30))
@@ -115,7 +115,7 @@ struct RepeatedRecoveryTests {
     }
 
     @Test func aLateVersionOfAKnownRootReturns() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let root = try await peer.add("a", name: "set")
             var first = try peer.recover([await Disk(of: peer)])
             try await peer.add("a", name: "other")
@@ -128,7 +128,7 @@ struct RepeatedRecoveryTests {
     }
 
     @Test func aLateMoveToAnotherDatasetReturns() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let root = try await peer.add("a", name: "set")
             var first = try peer.recover([await Disk(of: peer)])
             var change = PinChange()
@@ -144,7 +144,7 @@ struct RepeatedRecoveryTests {
 
     @Test(arguments: [false, true])
     func aLateDiskDiscardsOnlyADraftThatWasNotCommitted(isCommitted: Bool) async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let root = try await peer.add("a", name: "set")
             let other = try await peer.add("b", name: "other")
             try await peer.write("w")
@@ -166,7 +166,7 @@ struct RepeatedRecoveryTests {
 
     @Test(arguments: Meanwhile.allCases)
     func aLateDraftWriteReturns(after change: Meanwhile) async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let root = try await peer.add("a", name: "set")
             let other = try await peer.add("b", name: "other")
             try await peer.write("known", to: "e")
@@ -192,7 +192,7 @@ struct RepeatedRecoveryTests {
     }
 
     @Test func withoutFactsABackupRevivesNoCommittedWrite() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.add("a", name: "set")
             try await peer.write("w")
             var restored = try await peer.state()
@@ -211,7 +211,7 @@ struct RepeatedRecoveryTests {
 
     @Test(arguments: [false, true], [false, true])
     func aLateRemovalYieldsToALaterAdd(isAddedAgain: Bool, isPermanent: Bool) async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let root = try await peer.add("a", name: "set")
             let claim = try #require(try await peer.state().claims(on: root).first)
             var first = try peer.recover([await Disk(of: peer)])
@@ -227,7 +227,7 @@ struct RepeatedRecoveryTests {
     }
 
     @Test func aContestedNameStaysWithTheDatasetThatGotItLast() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let root = try await peer.add("a", name: "old")
             let old = try #require(try await peer.state().dataset(named: "old", owner: nil)).id
             var first = try peer.recover([await Disk(of: peer)])
@@ -245,7 +245,7 @@ struct RepeatedRecoveryTests {
     }
 
     @Test func aRenewedRecoveryIsPendingOnEveryPeerUntilItIsFinished() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let (late, other) = (try peer.pendingRecovery(), try peer.pendingRecovery())
             let finding = LateFinding(item: .init(name: "set@2", root: nil), sequence: 1)
             try await late.add([finding], on: peer.join.peer, log: Logger(label: "test"))
@@ -260,7 +260,7 @@ struct RepeatedRecoveryTests {
 
     @Test(arguments: [-100, 500])
     func theClusterTimeComesFromTheRecords(offset: Int) async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.add("a", name: "set")
             let disk = try await Disk(of: peer)
             #expect(try peer.recover([disk], at: Self.days(offset)).logTime == disk.records[0].time)
@@ -268,7 +268,7 @@ struct RepeatedRecoveryTests {
     }
 
     @Test func aLateServerReturnsItsChangesFromBeforeTheHorizon() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let (root, other) = (
                 try await peer.add("a", name: "set"), try await peer.add("b", name: "other")
             )
@@ -299,7 +299,7 @@ struct RepeatedRecoveryTests {
 
     @Test(arguments: ["edit", "commit", "merge"])
     func anotherChangeToTheDatasetHidesNoWriteOfALateServer(change: String) async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.add("a", name: "set")
             try await peer.write("before")
             let missed = try await peer.write("missed", to: "late")
@@ -325,7 +325,7 @@ struct RepeatedRecoveryTests {
     }
 
     @Test func aLateServerRevivesNothingThatEndedBeforeTheHorizon() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let root = try await peer.add("a", name: "set")
             try await peer.write("w")
             let claim = try #require(try await peer.state().claims(on: root).first)
@@ -340,7 +340,7 @@ struct RepeatedRecoveryTests {
     }
 
     @Test func anUnseenServerKeepsItsAllocationsForItsSuccessor() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             let root = try await peer.add("a", name: "set")
             let (unseen, own) = (try await peer.addOtherPeer(), peer.join.peer)
             var change = PinChange()
@@ -357,7 +357,7 @@ struct RepeatedRecoveryTests {
     }
 
     @Test func theTokensOfTheReplacedStateStay() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             try await peer.perform(.addToken(TokenRecord("first", name: "lab", scopes: [.ingest])))
             try await peer.add("a", name: "set")
             let previous = try await peer.state()
@@ -367,7 +367,7 @@ struct RepeatedRecoveryTests {
     }
 
     @Test func eachOwnerKeepsItsLayout() async throws {
-        try await RecordingPeer.run(version: 4) { peer in
+        try await RecordingPeer.run { peer in
             var intent = RecordingPeer.intent
             intent.isAdmin = false
             let root = try await peer.add("a", name: "x", owner: "alice", intent: intent)

@@ -16,7 +16,7 @@ struct SmallWriteTests {
                 peer: peer, name: "", storageID: .random(), capacityByteCount: 1 << 30)
             try apply(.joinPeer(join))
         }
-        try apply(.activateVersion(4, members: peers.sorted()))
+        try apply(.activateVersion(ClusterVersion.newest, members: peers.sorted()))
     }
 
     private mutating func apply(_ command: Command) throws {

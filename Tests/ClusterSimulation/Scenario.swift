@@ -24,7 +24,7 @@ struct Scenario {
     let faultSpacing: Int
     /// Faults end then; what was begun must come to its end.
     let faultyTime: Int
-    /// The cluster stays at version 1 until then, or at version 9 in the automatic mode.
+    /// The cluster stays at version 9 until then.
     let upgradeTime: Int
     /// At 1, peers often run out of space.
     let capacityFactor: Int

@@ -42,7 +42,7 @@ final class SimulatedClient {
     private func runJob() async throws {
         let pinned = world.truth.allRoots.map(\.root)
         guard !pinned.isEmpty else { return try await add() }
-        if world.scenario.sharesRoots, world.truth.hasClaims, world.random(0...1) == 0 {
+        if world.scenario.sharesRoots, world.random(0...1) == 0 {
             return try await runClaimJob(on: world.pick(world.claims))
         }
         let root = world.pick(pinned)
@@ -76,7 +76,6 @@ final class SimulatedClient {
     }
 
     private func update(_ root: CID, to redundancy: Redundancy) async throws {
-        guard world.truth.clusterVersion >= 2 else { return }
         let admin = PinCaller(token: nil, isAdmin: true)
         try await perform(.updatePin(root, makeChange(to: redundancy), by: admin))
     }
@@ -120,7 +119,7 @@ final class SimulatedClient {
     }
 
     private func prune(_ root: CID) async throws {
-        guard world.scenario.sharesRoots, world.truth.hasClaims else {
+        guard world.scenario.sharesRoots else {
             return try await perform(.unpin(root))
         }
         try await pruneClaim(on: root)

@@ -149,7 +149,7 @@ extension SimulatedPeer {
             }
             candidates.append(
                 VoterCandidate(
-                    record, url: announcement.url, clusterVersion: state.clusterVersion,
+                    record, url: announcement.url,
                     isLost: absences.expired.contains(peer)))
         }
         return candidates

@@ -178,13 +178,22 @@ final class SimulatedPeer {
             ) { [self] outcome in
                 if let refusal = outcome?.refusal { return world.report("cannot join: \(refusal)") }
                 world.releaseHeldCommands(of: self)
-                daemon?.start { [self] in
-                    isReady = true
-                    leaveIfRemoved()
-                    sayUp()
-
-                }
+                upgradeAndServe()
             }
+        }
+    }
+
+    /// A new cluster begins at version 1, which no daemon serves.
+    private func upgradeAndServe() {
+        guard state.isServed else {
+            let activation = Command.activateVersion(
+                world.dueVersion, members: state.members.map(\.peer))
+            return performPersistently(activation) { [self] _ in upgradeAndServe() }
+        }
+        daemon?.start { [self] in
+            isReady = true
+            leaveIfRemoved()
+            sayUp()
         }
     }
 

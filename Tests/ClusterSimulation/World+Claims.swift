@@ -9,7 +9,6 @@ extension World {
 
     /// - Parameter before: The claims before the command, which may have been refused.
     func checkClaims(after command: Command, isRefused: Bool, since before: [Claim]) {
-        guard truth.hasClaims else { return }
         for claim in before
         where truth.claim(claim.id) != claim && (isRefused || !mayChange(claim, command)) {
             report("claim \(claim.reference) was changed by \(command)")
@@ -35,8 +34,7 @@ extension World {
 
     /// What a root's shards must satisfy: the policy of each claim, not their combination.
     func policies(of root: RootRecord) -> [AllocationPolicy] {
-        guard truth.hasClaims else { return [root.options.policy] }
-        return truth.claims(on: root.root).map(\.options.policy)
+        truth.claims(on: root.root).map(\.options.policy)
     }
 
     /// A tagged version cannot be removed.

@@ -195,7 +195,7 @@ extension World {
         }
         if !voters.canDecide { unrest.append("nobody leads") }
         let wanted = VoterPlan.wantedCount(
-            sites: truth.members.map { VoterSite($0, clusterVersion: truth.clusterVersion) })
+            sites: truth.members.map { VoterSite($0) })
         let members = voters.configuration.members
         if members.count != wanted || members.contains(where: \.isLearner) {
             unrest.append("\(members.map(\.peerURLs)) vote, and \(wanted) of them should")

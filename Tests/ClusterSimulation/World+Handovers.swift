@@ -40,7 +40,7 @@ extension World {
     ///
     /// - Returns: The milliseconds until it returns.
     func provokeLongAbsence(of coordinator: SimulatedPeer) -> Int? {
-        guard truth.clusterVersion >= 6, mishap(12) else { return nil }
+        guard mishap(12) else { return nil }
         let pause = random(22_000...60_000)
         after(random(0...40), "long absence") { [unowned self] in crash(coordinator, pause: pause) }
         return pause

@@ -2,6 +2,8 @@
 from cluster import expect_in_time
 
 NEWEST_VERSION = 10
+# On an older state, a daemon only upgrades.
+OLDEST_SERVED_VERSION = 9
 # The highest cluster version of each release.
 RELEASES = {
     '0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4, '0.5.0': 5, '0.6.0': 6, '0.7.0': 7, '0.8.0': 8, '0.9.0': 9}

@@ -385,17 +385,15 @@ import Testing
         }
     }
 
-    @Test func labelsCountFromClusterVersion4AndTheHostDefaultsToTheAdvertisedOne() throws {
+    @Test func theHostDefaultsToTheAdvertisedOne() throws {
         var peer = PeerRecord(
             PeerJoin(
                 peer: try Sample.peer(1), name: "", addresses: ["10.0.0.1:9096"], zone: "x",
                 storageID: .random(), capacityByteCount: 1))
         #expect(
-            VoterSite(peer, clusterVersion: 4)
-                == VoterSite(host: "10.0.0.1", zone: "x", countsOnce: false))
+            VoterSite(peer) == VoterSite(host: "10.0.0.1", zone: "x", countsOnce: false))
         peer.host = "a"
-        #expect(VoterSite(peer, clusterVersion: 4) == VoterSite(host: "a", zone: "x"))
-        #expect(VoterSite(peer, clusterVersion: 3) == VoterSite(host: "a", countsOnce: false))
+        #expect(VoterSite(peer) == VoterSite(host: "a", zone: "x"))
     }
 
     @Test(arguments: [1, 2])

@@ -98,7 +98,7 @@ struct DiskHealthTests {
                 ]
             }.summary)
         let cause = try #require(summary.causes.first)
-        #expect(summary.causes.count == 1 && cause.message == "peer p2 is down")
+        #expect(summary.causes.count == 1 && cause.message == "server p2 is down")
         #expect(cause.effects == ["5 shards under-replicated in my logs and photos"])
         #expect(summary.data.isCritical && summary.data.message.contains("no further failure"))
         #expect(summary.uploads == .init("accepted"))
@@ -164,7 +164,7 @@ struct DiskHealthTests {
         }
         let messages = report.issues.map(\.message).sorted()
         #expect(messages.count == 2 && messages[0].hasPrefix("disks /mnt/d0, /mnt/d1 of peer p0 "))
-        #expect(messages.last?.hasPrefix("peer p1 ") == true)
+        #expect(messages.last?.hasPrefix("server p1 ") == true)
     }
 
     @Test(arguments: [(1, "disks"), (3, "peers")])
@@ -207,13 +207,13 @@ struct DiskHealthTests {
     @Test func disksOutsideTheStateAreReportedByTheirPeer() {
         var status = DiskStatus()
         status.rejectedPaths = ["/mnt/new": "it has no disk.id"]
-        (status.waitingPaths, status.sharedFileSystems) = (["/mnt/w"], [["/mnt/d0", "/mnt/d1"]])
+        status.sharedFileSystems = [["/mnt/d0", "/mnt/d1"]]
         let report = assess {
             $0.probes[$0.members[1].peer] = .reachable(clockOffsetMilliseconds: 0, disk: status)
         }
-        #expect(report.issues.map(\.code) == ["disk_rejected"] && report.notes.count == 2)
+        #expect(report.issues.map(\.code) == ["disk_rejected"] && report.notes.count == 1)
         #expect(report.issues.first?.message.hasSuffix("/mnt/new: it has no disk.id") == true)
-        #expect(report.notes.allSatisfy { $0.contains("peer p1 ") && $0.contains("/mnt/") })
+        #expect(report.notes.allSatisfy { $0.contains("server p1 ") && $0.contains("/mnt/") })
     }
 
     @Test func disagreementOnTheFailureDomainIsANote() {

@@ -29,7 +29,7 @@ struct SettingHealthTests {
     @Test func aNoteNamesTheSettingAndEachValueWithItsPeers() throws {
         let usual = ["api.keep-for": "1d", "cluster.copies": "auto"]
         let found = try notes(usual, ["api.keep-for": "", "cluster.copies": "auto"], usual)
-        let start = "api.keep-for differs between peers (empty on p1; 1d on p0, p2)"
+        let start = "api.keep-for differs between servers (empty on p1; 1d on p0, p2)"
         #expect(found.map { String($0.prefix(start.count)) } == [start])
     }
 

@@ -4,7 +4,7 @@ import Testing
 
 /// The peer with the only replica of the shard "old" goes down before a commit.
 struct AcknowledgementTests {
-    private var cluster = DatasetCluster(peers: "ab", version: 7)
+    private var cluster = DatasetCluster(peers: "ab")
 
     private mutating func stopHolder() throws {
         for peer in try cluster.holders("old") {

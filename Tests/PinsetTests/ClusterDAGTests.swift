@@ -7,7 +7,7 @@ import Testing
 struct ClusterDAGTests {
     @Test(arguments: [2, ListNode.maximumLinks + 1])
     func everyNodeIsFoundWhileTheRootIsPinned(shardCount: Int) throws {
-        var cluster = TestCluster(version: 2)
+        var cluster = TestCluster(version: ClusterVersion.newest)
         let shards = (0..<shardCount).map { "shard \($0)" }
         cluster.add(TestAdd(shards: shards))
         let nodes = try ListNode.blocks(for: shards.map { Names.cid($0) })

@@ -3,7 +3,7 @@ import Testing
 @testable import Pinset
 
 struct OwnerTests {
-    private var cluster = TestCluster(version: 3)
+    private var cluster = TestCluster(version: ClusterVersion.newest)
 
     private mutating func addToken(_ text: String, name: String, quota: Int? = nil) -> TokenRecord {
         let token = TokenRecord(text, name: name, scopes: [.ingest], quotaByteCount: quota)

@@ -84,7 +84,7 @@ struct PackedStateTests {
     }
 
     @Test func aChangeToAFragmentSavesItsShard() throws {
-        var cluster = DatasetCluster(peers: "abcde", version: 4)
+        var cluster = DatasetCluster(peers: "abcde")
         try cluster.add("r", ["s"], as: "2+1")
         try cluster.check()
         try cluster.corrupt(cluster.state.files(of: try cluster.record("s"))[2])
@@ -96,7 +96,7 @@ struct PackedStateTests {
     }
 
     @Test func corruptRowsAreRefused() throws {
-        var cluster = DatasetCluster(peers: "abc", version: 4)
+        var cluster = DatasetCluster(peers: "abc")
         try cluster.add("r", ["s"], as: "2+1")
         let saved = rows(of: cluster.state)
         let position = try #require(saved.firstIndex { $0.table == .shard })

@@ -53,7 +53,7 @@ private struct RandomHistory {
 
     init(seed: UInt64) throws {
         random = SeededGenerator(seed: seed)
-        cluster = DatasetCluster(peers: "abc", version: 4)
+        cluster = DatasetCluster(peers: "abc")
         try cluster.addVersion("first")
     }
 

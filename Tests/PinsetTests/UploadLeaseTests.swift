@@ -8,7 +8,7 @@ import Testing
 struct UploadLeaseTests {
     private static let leaseSeconds = 600
 
-    private var cluster = DatasetCluster(peers: "abc", version: 6)
+    private var cluster = DatasetCluster(peers: "abc")
     private let a = Names.peer("a")
     private let first = Names.upload("1")
     private let second = Names.upload("2")

@@ -49,9 +49,9 @@ import Testing
         let key = EtcdLogKeys(namespace: namespace).command(second.requestID)
         let appended = try await server.client.transact(
             if: [], then: [.put(key, value: EtcdLogKeys.value(of: second))])
-        log.use(clusterVersion: 1)
+        log.use(ReplayRules(clusterVersion: 1))
         #expect(try await log.newestIndex().rawValue == appended.revision)
-        log.use(clusterVersion: 2)
+        log.use(ReplayRules(clusterVersion: 2))
         #expect(try await log.newestIndex() == head)
 
         try await log.propose(proposal(3, try Sample.join(3)))

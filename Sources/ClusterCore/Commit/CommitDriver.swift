@@ -47,8 +47,6 @@ final class CommitDriver {
         case .perform(let command): try await peer.driver.perform(command)
         case .settle(let command): try await peer.driver.settle(command)
         case .catchUp: _ = await peer.driver.catchUp(within: .seconds(2))
-        case .requireVersion(let version, let feature):
-            try await peer.versions.require(version: version, for: feature)
         case .synchronizeClock: try await peer.clock.synchronizeClusterTime()
         case .wait(let duration): try await Task.sleep(for: duration)
         case .startWriter(let number, let mode): try await files.start(number: number, mode: mode)

@@ -21,31 +21,8 @@ extension CommitMachine {
         if plan.options.base != nil || !plan.options.sources.isEmpty {
             commit.liveByteCount = content.storedByteCount + content.reusedByteCount
         }
-        if state.clusterVersion >= 2 {
-            commit.fileCount = content.fileCount
-            guard state.clusterVersion < 3, let harm = state.harmInVersion2(plan.upload, commit)
-            else { return prepareExpiryCheck(commit) }
-            let feature =
-                "\(commit.root) is already pinned and was left unchanged: adding it again \(harm)"
-            return [.requireVersion(3, feature: feature)] + prepareExpiryCheck(commit)
-        }
-        // Another peer may have just pinned the same root.
-        phase = .checkingVersion(commit)
-        return [.catchUp]
-    }
-
-    /// Version 1 replaces an existing pin, which is acceptable only if the pin loses nothing.
-    mutating func adaptToVersion(_ commit: UploadCommit, in state: PinsetState) -> [Action] {
-        let losses = state.lossesWithoutMerge(plan.upload, commit)
-        guard losses.isEmpty else {
-            let feature =
-                "\(commit.root) is already pinned and was left unchanged: adding it again "
-                + "without losing its \(losses.joined(separator: ", "))"
-            return [.requireVersion(2, feature: feature)] + prepareExpiryCheck(commit)
-        }
-        var compatible = commit
-        compatible.intent = nil
-        return prepareExpiryCheck(compatible)
+        commit.fileCount = content.fileCount
+        return prepareExpiryCheck(commit)
     }
 
     mutating func publish(

@@ -114,7 +114,6 @@ extension CommitMachine {
         case settle(Command)
         /// Applies the log if it is reachable. A timeout is not a failure.
         case catchUp
-        case requireVersion(Int, feature: String)
         case synchronizeClock
         case wait(Duration)
 

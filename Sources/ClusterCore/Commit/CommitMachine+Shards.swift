@@ -16,10 +16,10 @@ extension CommitMachine {
         if let leader = plan.leader {
             return .lease(.join(plan.upload, plan.options, leader: leader))
         }
-        if let seconds = plan.leaseSeconds, state.clusterVersion >= 6 {
+        if let seconds = plan.leaseSeconds {
             return .lease(.open(plan.upload, plan.options, leaseSeconds: seconds))
         }
-        guard plan.reservesOnOpening, state.clusterVersion >= 3 else {
+        guard plan.reservesOnOpening else {
             return .openUpload(plan.upload, plan.options)
         }
         let fileByteCount = firstReservation(after: 0, in: state)
@@ -143,7 +143,6 @@ extension CommitMachine {
     mutating func sequel(with completion: FinalSeal.Completion?, in state: PinsetState)
         -> FinalSeal.Sequel
     {
-        guard state.clusterVersion >= 4 else { return FinalSeal.Sequel() }
         var completion = completion
         // `finish` then reports the unreadable shard.
         if case .write(let commit, _) = completion,
@@ -257,7 +256,6 @@ extension CommitMachine {
     /// Whether a growing shard may fill a holder that it cannot leave, as a replica that the
     /// coordinator writes in place.
     private func mayGetStuck(below byteCount: Int, in state: PinsetState) -> Bool {
-        guard state.clusterVersion >= 8 else { return true }
         guard plan.options.policy.erasure == nil, let own = state.peer(plan.options.coordinator)
         else { return false }
         return own.storesShards && own.freeByteCount < byteCount
@@ -267,7 +265,7 @@ extension CommitMachine {
     /// fragments can still be stored, and a larger one is refused when it grows.
     private func fitsOnlyAsReplicas(in state: PinsetState) -> Bool {
         let policy = plan.options.policy
-        guard policy.erasure != nil, state.clusterVersion >= 4, !state.downPeers.isEmpty,
+        guard policy.erasure != nil, !state.downPeers.isEmpty,
             case .tooFewPeersWithRoom(let shortfall) = state.planner.refusal(of: policy)
         else { return false }
         return shortfall.counts.down > 0

@@ -33,7 +33,6 @@ package struct CommitMachine: Sendable {
         case reserving(fileByteCount: Int)
         case confirmingCompletion
         case awaitingRedundancy(shardCount: Int, stalledFor: Duration)
-        case checkingVersion(UploadCommit)
         case checkingExpiry(UploadCommit)
     }
 
@@ -211,7 +210,6 @@ package struct CommitMachine: Sendable {
         case .confirmingCompletion: return try confirmCompletion(in: state)
         case .awaitingRedundancy(let count, let stalled):
             return try awaitRedundancy(previousCount: count, stalledFor: stalled, in: state)
-        case .checkingVersion(let commit): return adaptToVersion(commit, in: state)
         case .checkingExpiry(let commit): return try publish(commit, in: state, at: now)
         }
     }

@@ -97,10 +97,8 @@ package struct EditMachine: Sendable {
         attempted.base = base?.upload
         attempted.sources = writes.map(\.id) + options.sources
         attempted.request?.expectedVersion = version?.version?.number ?? 0
-        if state.clusterVersion >= 4 {
-            attempted.request?.isEdit = true
-            attempted.request?.conflictCount = lostCount
-        }
+        attempted.request?.isEdit = true
+        attempted.request?.conflictCount = lostCount
         if !isDryRun, state.mustYield(attempted) { return .wait(Self.yieldDelay) }
         let deferred = DatasetPolicy(deferredBy: writes)
         if !writes.isEmpty {

@@ -42,7 +42,7 @@ package struct SpareUploads: Sendable {
         var plan = given
         plan.reservesOnOpening = true
         // Concurrent writes stay within a quota because each sees the reservations of the others.
-        guard state.clusterVersion >= 4, plan.quotaByteCount == nil, plan.options.mayUseSpare,
+        guard plan.quotaByteCount == nil, plan.options.mayUseSpare,
             let expected = plan.options.expectedByteCount, expected <= Self.writeByteLimit
         else { return plan }
         let (policy, holders) = (plan.options.policy, state.reliableHolders)

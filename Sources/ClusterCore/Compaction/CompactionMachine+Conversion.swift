@@ -63,7 +63,7 @@ extension CompactionMachine {
     func canReplace(
         _ shard: ShardRecord, keeping liveByteCount: Int, in round: Round, _ state: PinsetState
     ) -> Bool {
-        guard shard.isConverting, state.clusterVersion >= 4 else { return true }
+        guard shard.isConverting else { return true }
         let fileCount = shard.redundancy.scheme?.fragmentCount ?? shard.redundancy.requiredStrength
         let overhead = Double(fileCount) / Double(shard.redundancy.scheme?.dataCount ?? 1)
         let share = Double(liveByteCount) / Double(max(1, shard.description.payloadByteCount))
@@ -83,7 +83,7 @@ extension CompactionMachine {
     {
         let low = policy.redundancy.awaitedStrength
         let high = policy.replicationMax
-        guard state.clusterVersion >= 4, policy.erasure == nil,
+        guard policy.erasure == nil,
             case let count = round.shards.map(state.placedStrength).reduce(low, max), count < high,
             !state.hasSpace(for: 2 * round.copiedByteCount, policy, high)
         else { return policy }

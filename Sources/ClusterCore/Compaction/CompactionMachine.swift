@@ -102,7 +102,7 @@ package struct CompactionMachine: Sendable {
 
     /// One peer compacts in the background. An overlap is safe, because a stale switch is refused.
     package static func isResponsible(_ peer: PeerID, in state: PinsetState) -> Bool {
-        state.clusterVersion >= 2 && !state.modes.contains(.readOnly)
+        !state.modes.contains(.readOnly)
             && state.members.first { $0.status == .up }?.peer == peer
     }
 

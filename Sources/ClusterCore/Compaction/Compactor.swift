@@ -52,7 +52,6 @@ package final class Compactor: BackgroundWorker {
 
     /// Starts a pass, unless an equal one is in progress.
     package func start(_ request: CompactionMachine.Request) async throws {
-        try await peer.versions.require(version: 2, for: "compaction")
         let isReadOnly = try await peer.driver.read { $0.modes.contains(.readOnly) }
         guard request.isDryRun || !isRecovering else { throw CompactionError.recoveryPending }
         guard request.isDryRun || !isReadOnly else { throw CompactionError.readOnly }

@@ -24,7 +24,7 @@ package struct JoinSchedule: Sendable {
     /// - Parameter changes: `nil` if some were missed.
     package mutating func note(_ changes: ChangeSet?, in state: PinsetState) {
         if changes?.shards.isEmpty != true { idleTickCount = 0 }
-        guard let changes, isResponsible(in: state) else {
+        guard let changes, CompactionMachine.isResponsible(coordinator, in: state) else {
             changed = nil
             return
         }
@@ -41,16 +41,14 @@ package struct JoinSchedule: Sendable {
         idleTickCount += 1
         tickCount += 1
         let isOverdue = tickCount.isMultiple(of: Self.longestWaitTickCount)
-        guard isOverdue || idleTickCount > Self.ticksPerInterval, isResponsible(in: state) else {
+        guard isOverdue || idleTickCount > Self.ticksPerInterval,
+            CompactionMachine.isResponsible(coordinator, in: state)
+        else {
             return []
         }
         var due = changed ?? Set(state.allLayers + state.allRoots.flatMap(\.layouts).map(\.upload))
         if isOverdue { due.formUnion(exchange(&postponed, with: [])) }
         changed = []
         return due.sorted()
-    }
-
-    private func isResponsible(in state: PinsetState) -> Bool {
-        state.hasClaims && CompactionMachine.isResponsible(coordinator, in: state)
     }
 }

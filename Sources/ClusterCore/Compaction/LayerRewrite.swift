@@ -161,7 +161,7 @@ extension PinsetState {
     /// That excludes internal drafts, whose parts a completion is about to borrow.
     func salvageableHolder(_ id: UploadID) -> LayerHolder? {
         guard let holder = holder(id), holder.draft?.isInternal != true else { return nil }
-        return holder.isFlat && clusterVersion < 7 ? nil : holder
+        return holder
     }
 
     /// A version or a pin that may be complete without one of its shards.

@@ -86,7 +86,7 @@ package struct LostShardMachine: Sendable {
     private mutating func refresh(in state: PinsetState) -> [LayerHolder] {
         let previous = unreadable
         unreadable = [:]
-        if state.hasClaims, CompactionMachine.isResponsible(coordinator, in: state) {
+        if CompactionMachine.isResponsible(coordinator, in: state) {
             for layer in state.layersWithUnreadableShards
             where state.isInStack(layer) || state.trimmableHolder(layer) != nil {
                 let shards = state.unreadableShards(ofLayer: layer)

@@ -36,7 +36,7 @@ package struct MergeMachine: Sendable {
 
     /// - Parameter changes: `nil` if some were missed.
     package mutating func note(_ changes: ChangeSet?, in state: PinsetState) {
-        guard state.hasClaims, CompactionMachine.isResponsible(coordinator, in: state) else {
+        guard CompactionMachine.isResponsible(coordinator, in: state) else {
             (hasSeenAllStacks, changed, deferred, due) = (false, [], [], [])
             return
         }

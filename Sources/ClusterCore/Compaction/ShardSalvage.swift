@@ -55,7 +55,7 @@ final class ShardSalvage {
     }
 
     static func targets(of peer: PeerID, in state: PinsetState) -> [Target] {
-        guard state.hasClaims, CompactionMachine.isResponsible(peer, in: state) else { return [] }
+        guard CompactionMachine.isResponsible(peer, in: state) else { return [] }
         return state.layersWithUnreadableShards.compactMap { layer in
             let lost = state.lostShards(ofLayout: layer).compactMap(state.shard)
             let holders = state.holders(ofLayer: layer).compactMap(state.salvageableHolder)

@@ -23,9 +23,7 @@ final class DiskReporter: Sendable {
 
     /// Proposes nothing for a daemon with the default settings.
     func configure() async throws {
-        let own = try await daemon.driver.read { [id = daemon.id] in
-            $0.clusterVersion >= 4 ? $0.member(id) : nil
-        }
+        let own = try await daemon.driver.read { [id = daemon.id] in $0.member(id) }
         guard let own else { return }
         let settings = environment.settings
         var storesShards = settings.storesShards

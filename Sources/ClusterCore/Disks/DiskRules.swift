@@ -8,7 +8,7 @@ enum DiskRules {
     /// What a daemon knows about one of its configured paths.
     struct Report: Sendable {
         enum Status: Equatable {
-            case opening, awaitingVersion, online
+            case opening, online
             case failed(DiskFailure)
         }
 

@@ -125,7 +125,6 @@ final class DiskSet: Sendable {
             $0 + $1.reconciler.fileCheck.unknownShardCount
         }
         status.recordErrorsByPath = daemon.storage.roots.mirrors.failures.mapValues { "\($0)" }
-        status.waitingPaths = reports.filter { $0.status == .awaitingVersion }.map(\.path)
         status.rejectedPaths = reporter.rejections(among: reports)
         status.sharedFileSystems = Dictionary(grouping: reports, by: \.pool)
             .filter { $0.key != nil && $0.value.count > 1 }

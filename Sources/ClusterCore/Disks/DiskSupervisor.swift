@@ -239,8 +239,7 @@ final class DiskSupervisor: Sendable {
             case .awaitingQuorum: if !isIndexed { try await serveReads() }
             case .joined(let isNew):
                 isStateNew = isNew && !state.withLock { $0.hasBeenSwept }
-                if try await daemon.driver.read({ $0.clusterVersion >= 4 }) { break waiting }
-                setStatus(.awaitingVersion)
+                break waiting
             }
             try await wakeups.wait(atMost: environment.timers.diskProbe)
         }
@@ -330,8 +329,6 @@ final class DiskSupervisor: Sendable {
             log.log(
                 level: isListed && failure.kind != .starting ? .error : .notice, "disk is offline",
                 metadata: ["reason": "\(failure.detail)"])
-        case .awaitingVersion:
-            log.warning("the disk is not used until all peers support cluster version 4")
         case .opening, .online: break
         }
         whenChanged()

@@ -42,8 +42,7 @@ package final class ClusterClock: Sendable {
     package func synchronizeClusterTime() async throws -> LogTime {
         let time = try await driver.read { $0.logTime }
         guard time.isFarAhead(of: .wallClock()), let agreed = try await poll().time?.latest,
-            time.isFarAhead(of: agreed), agreed > Self.earliestPlausibleTime,
-            try await driver.read({ $0.keepsDates(resettingTimeTo: agreed) })
+            time.isFarAhead(of: agreed), agreed > Self.earliestPlausibleTime
         else { return max(time, local.estimate.latest) }
         try await driver.perform(.resetTime(to: agreed))
         let seconds = (time.millisecondsSinceEpoch - agreed.millisecondsSinceEpoch) / 1000

@@ -4,6 +4,8 @@ import Pinset
 
 /// Raises the cluster version once every member supports a higher one (RFC 0015).
 package struct VersionGate: Sendable {
+    private static let upgradeInterval = Duration.seconds(1)
+
     private let driver: any ReplicatedState
     private let maxVersion: Int
     private let log: Logger
@@ -30,18 +32,11 @@ package struct VersionGate: Sendable {
             let support = try await versionSupport()
             let version = min(support.commonVersion, maxVersion)
             guard version > active else { return active }
-            do {
-                try await driver.perform(
-                    .activateVersion(version, members: support.members.map(\.peer)))
-            } catch is CommandRefused {
-                continue  // The membership changed; check the new members.
-            }
-            log.notice("cluster version activated", metadata: ["version": "\(version)"])
-            return version
+            if try await activate(version, support) { return version }
         }
     }
 
-    /// - Parameter feature: The subject of the error message, e.g. "updating a pin".
+    /// - Parameter feature: The subject of the error message, e.g. "removing a quota".
     /// - Throws: `UpgradeRequired` unless the version is active or can be activated now.
     package func require(version: Int, for feature: String) async throws {
         // Whatever the caller then writes to the log follows the activation.
@@ -51,7 +46,23 @@ package struct VersionGate: Sendable {
             feature: feature, version: version, blockers: try await peersBlocking(version: version))
     }
 
-    func activateVersionAtStart() async throws {
+    /// Returns once the state has a version that this release serves. The caller has applied the log.
+    func upgrade() async throws {
+        var reported: [String] = []
+        while try await !driver.read({ $0.isServed }) {
+            do {
+                let blockers = try await activateServedVersion()
+                if blockers.isEmpty { continue }
+                if exchange(&reported, with: blockers) != blockers {
+                    log.warning(
+                        "this release cannot serve the active cluster version, and waits for other servers",
+                        metadata: ["servers": "\(blockers.joined(separator: "; "))"])
+                }
+            } catch let error as LogError where error.isPassing {
+                log.warning("cannot upgrade the cluster; retrying", metadata: ["error": "\(error)"])
+            }
+            try await Task.sleep(for: Self.upgradeInterval)
+        }
         do {
             guard try await activateVersion() > maxVersion else { return }
             log.warning("cluster.max-version has no effect: a higher version is already active")
@@ -60,6 +71,30 @@ package struct VersionGate: Sendable {
                 "cannot check the cluster version; retrying in the background",
                 metadata: ["error": "\(error)"])
         }
+    }
+
+    /// Members that are down do not block this, because an older program stops at the activation.
+    ///
+    /// - Returns: The running peers that prevent it, each with the action that unblocks it.
+    private func activateServedVersion() async throws -> [String] {
+        let (support, oldest) = (try await versionSupport(), ClusterVersion.served.lowerBound)
+        let blockers = support.withoutStoppedMembers.blockers(of: oldest)
+        if blockers.isEmpty {
+            _ = try await activate(max(oldest, min(support.commonVersion, maxVersion)), support)
+        }
+        return blockers
+    }
+
+    /// - Returns: `false` if the membership has changed since `support` was read.
+    private func activate(_ version: Int, _ support: VersionSupport) async throws -> Bool {
+        do {
+            try await driver.perform(
+                .activateVersion(version, members: support.members.map(\.peer)))
+        } catch is CommandRefused {
+            return false
+        }
+        log.notice("cluster version activated", metadata: ["version": "\(version)"])
+        return true
     }
 
     private func versionSupport() async throws -> VersionSupport {

@@ -13,6 +13,11 @@ struct VersionSupport {
             ?? ClusterVersion.first
     }
 
+    var withoutStoppedMembers: VersionSupport {
+        VersionSupport(
+            members: members.filter { advertised[$0.peer] != nil }, advertised: advertised)
+    }
+
     /// The members that do not advertise `version`, each with the action that unblocks it.
     func blockers(of version: Int) -> [String] {
         members.compactMap { member in
@@ -22,7 +27,8 @@ struct VersionSupport {
             }
             guard let limit = live else { return "\(peer) runs an older release: upgrade it" }
             return limit >= version
-                ? nil : "\(peer) is limited to version \(limit): raise its cluster.max-version"
+                ? nil
+                : "\(peer) is limited to version \(limit): upgrade it, and raise its cluster.max-version"
         }
     }
 }

@@ -57,13 +57,17 @@ extension LocalPeer {
 
     /// Waits until the log is found unreachable, then makes the local shards readable.
     ///
-    /// - Returns: `false` for a standalone daemon, and for a peer that has never joined.
+    /// - Returns: `false` for a standalone daemon, a peer that has never joined, and an older state.
     private func serveReadsWithoutQuorum() async throws -> Bool {
         guard client != nil, try await liveness.isMember() else { return false }
         repeat {
             try await Task.sleep(for: Self.quorumTimeout)
         } while await driver.probeLog()
         try Task.checkCancellation()
+        guard try await driver.read(.applied, { $0.isServed }) else {
+            log.warning("no quorum; this release serves nothing until it has upgraded the state")
+            return false
+        }
         disks.openForReading()
         try await reconciler.indexShards(isOpen: false)
         currentPhase.withLock { $0 = .awaitingQuorum }

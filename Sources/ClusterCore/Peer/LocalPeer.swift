@@ -236,7 +236,7 @@ package final class LocalPeer: Sendable {
         try await revokedTokens.start()
         try await capacity.restore(from: storage)
         try await join(at: place)
-        try await versions.activateVersionAtStart()
+        try await versions.upgrade()
         try await settings.disks.takeIn(
             OpenedHolder(transfers, revokedTokens: revokedTokens, clock: clock.local))
         let resumable = try await check.openJournals()

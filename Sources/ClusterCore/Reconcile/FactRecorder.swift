@@ -63,8 +63,7 @@ package final class FactRecorder: BackgroundWorker {
             return target
         }
         let isDue = try await driver.read { state in
-            state.clusterVersion >= 4
-                && target.position.withLock { $0 }.map(state.hasEnds(after:)) ?? true
+            target.position.withLock { $0 }.map(state.hasEnds(after:)) ?? true
         }
         guard isDue else { return }
         do {
@@ -91,7 +90,6 @@ package final class FactRecorder: BackgroundWorker {
     }
 
     private func update(within timeout: Duration?) async throws {
-        guard try await driver.read({ $0.clusterVersion >= 4 }) else { return }
         let online = [storage] + storage.disks.all.values
         let current = targets.withLock { targets in
             let pairs = online.map { (ObjectIdentifier($0.store), $0) }

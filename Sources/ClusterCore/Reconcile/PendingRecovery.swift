@@ -81,9 +81,7 @@ package final class PendingRecovery: Sendable {
     package func add(_ findings: [LateFinding], on holder: PeerID, log: Logger) async throws {
         if findings.isEmpty { return }
         try await save(findings)
-        guard try await driver.read({ $0.clusterVersion >= 4 && !$0.isRecoveryPending }) else {
-            return
-        }
+        if try await driver.read({ $0.isRecoveryPending }) { return }
         try await driver.appendPersistently(.disk(.renewRecovery(holder)), logger: log)
     }
 

@@ -274,7 +274,7 @@ package final class Reconciler: BackgroundWorker {
         _ event: @autoclosure @escaping @Sendable () -> ReconcileWorkflow.Event
     ) async throws -> [Action] {
         try await driver.read { state in
-            if state.clusterVersion >= 4 { self.storage.store.journal.enable() }
+            self.storage.store.journal.enable()
             let current = event()
             return self.workflow.withLock { workflow in
                 workflow.holdsFiles = self.recovery.isPending
@@ -410,10 +410,7 @@ package final class Reconciler: BackgroundWorker {
 
     /// A merge drops many shards, and a command for each would cost more than writing them did.
     private func drops(toConfirmWith drop: DroppedShard) async throws -> [DroppedShard] {
-        let (version, own) = try await driver.read(.committed) { [peer] in
-            ($0.clusterVersion, $0.peer(peer))
-        }
-        guard version >= 3 else { return [] }
+        let own = try await driver.read(.committed) { [peer] in $0.peer(peer) }
         try await Task.sleep(for: Self.confirmationDelay)
         if let own, own.freeByteCount > own.capacityByteCount / 4,
             let last = lastConfirmation.withLock({ $0 })

@@ -120,9 +120,7 @@ final class RecordWriter: Sendable {
         var saved: [UploadID] = []
         // A concurrent add can replace a layout before its record is written.
         while true {
-            let current = try await driver.read {
-                $0.clusterVersion >= 2 ? $0.contentUploads(of: root) : []
-            }
+            let current = try await driver.read { $0.contentUploads(of: root) }
             if current == saved { return }
             // New layouts first: a record must not name a layout whose shard list is not saved.
             for id in current.filter({ !roots.contains($0) }) + current { try await save(id) }

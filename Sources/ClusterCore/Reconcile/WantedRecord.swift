@@ -45,11 +45,9 @@ struct WantedRecord {
     /// The datasets that this record must describe as they are now.
     private let currentDatasets: [Dataset]
 
-    /// `nil` if nothing uses the record, and before cluster version 2.
+    /// `nil` if nothing uses the record.
     init?(_ id: UploadID, in state: PinsetState) {
-        guard let content = RootRecordFile.Content(id, in: state), state.clusterVersion >= 2 else {
-            return nil
-        }
+        guard let content = RootRecordFile.Content(id, in: state) else { return nil }
         self.content = content
         index = content.listsShards(of: id) ? state.recordedIndex(of: id) : nil
         switch content {

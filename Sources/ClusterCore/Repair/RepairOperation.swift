@@ -100,8 +100,9 @@ struct RepairOperation: Sendable {
             return enter(.finishing, [.perform(command)])
         case (.beginning(let request), .began(let id)):
             upload = id
-            let commands = state.commands(beginning: request, as: id)
-            return enter(.reserving(id, shard: request.shard), commands.map { .perform($0) })
+            guard state.shard(request.shard) != nil else { return .obsolete }
+            return enter(
+                .reserving(id, shard: request.shard), [.perform(.beginRepair(id, request))])
         case (.reserving(let id, let cid), .applied(.reserved(let reserved))):
             guard let shard = state.shard(cid) else { return .obsolete }
             let slot = Slot(
@@ -115,9 +116,8 @@ struct RepairOperation: Sendable {
             return enter(.storing(slot, source: nil), [adopt])
         case (.storing(let slot, _), .stored(let receipt)):
             holder = receipt.peer
-            let commands = state.commands(
-                finishingRepair: slot.upload, of: slot.file, receipts: [receipt])
-            return enter(.finishing, commands.map { .settle($0) })
+            let finish = Command.finishRepair(slot.upload, receipts: [receipt])
+            return enter(.finishing, [.settle(finish)])
         case (.storing(let slot, let source?), .encoded(let coded)):
             // Fragments of a corrupt replica would match their own CIDs.
             let seal = Command.sealFragments(slot.upload, number: 0, coded)

@@ -57,8 +57,7 @@ package struct DeliveryMachine: Sendable {
         of reservation: Reservation, coordinator: PeerID, in state: PinsetState,
         unreachable: Set<PeerID> = []
     ) -> [Target] {
-        guard state.clusterVersion >= 2 else { return [] }
-        return allTargets(of: reservation).filter {
+        allTargets(of: reservation).filter {
             $0 != Target(peer: coordinator) && !unreachable.contains($0.peer)
         }
     }

@@ -63,7 +63,6 @@ extension AttributeStore {
         _ id: DatasetID, at cause: Reversions.Cause?,
         _ collect: (inout DatedPaths) async throws -> Void
     ) async throws {
-        guard try await peer.driver.read({ $0.clusterVersion >= 6 }) else { return }
         var paths = DatedPaths()
         do {
             try await collect(&paths)

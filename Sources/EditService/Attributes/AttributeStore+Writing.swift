@@ -112,7 +112,7 @@ extension AttributeStore {
             let (isVersion, previous) = try await peer.driver.read {
                 [options = destination.options] state in
                 (
-                    state.clusterVersion >= 4 && !options.name.isEmpty
+                    !options.name.isEmpty
                         && state.repeatedClaim(on: root, by: options) == nil,
                     state.dataset(writtenWith: options).flatMap {
                         state.version(.latest, of: $0.id)

@@ -125,16 +125,6 @@ package struct AttributeTable: AttributeSource {
         }
     }
 
-    /// The rows for the changes that a commit turns into `root`.
-    static func rows(committing changes: any ChangeSource, as root: CID, after base: Int) throws
-        -> any ChangeSource
-    {
-        let commit = PathChange(
-            try Row.commit(root).path(below: .root), .put(.placeholder),
-            attributes: ["base": "\(base)"])
-        return ChangeMerge([CommittedRows(changes: changes), ChangeBatch([commit]).source])
-    }
-
     /// Whether a path can have rows: it is no longer than a key, and has no name like a row's.
     package static func isKey(_ path: EditPath) -> Bool {
         let key = path.joined
@@ -151,33 +141,6 @@ package struct AttributeTable: AttributeSource {
             if let change = try await reader.change(at: path, inRun: run) { return change }
         }
         return nil
-    }
-
-    private struct CommittedRows: ChangeSource {
-        var changes: any ChangeSource
-        /// The file whose row was returned last.
-        var file: EditPath?
-
-        mutating func next() async throws -> PathChange? {
-            while let change = try await changes.next() {
-                // After a race, changes can lie below a file. Their rows would be out of order.
-                guard isKey(change.path), !change.path.isRoot, file?.contains(change.path) != true
-                else { continue }
-                switch change.action {
-                case .put(let entry):
-                    file = change.path
-                    return PathChange(
-                        try Row.attributes(entry.cid).path(below: change.path), .put(.placeholder),
-                        time: change.time, attributes: change.attributes)
-                case .directory where !change.attributes.isEmpty, .removeIfEmpty:
-                    return PathChange(
-                        change.path, .directory(nil), time: change.time,
-                        attributes: change.attributes)
-                case .directory, .remove, .prune, .amend: continue
-                }
-            }
-            return nil
-        }
     }
 
     /// One change for each path that has rows.

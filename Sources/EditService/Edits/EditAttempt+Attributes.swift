@@ -14,11 +14,6 @@ extension EditAttempt {
         _ content: CommitMachine.Content, of sealed: SealedUpload, in builder: LayerBuilder,
         reading tree: TreeReader
     ) async throws {
-        // The flag exists from cluster version 4 on.
-        guard basis.options.request?.isEdit == true else {
-            try await writeTable(for: content.root, reading: tree)
-            return try await builder.writer.commit(content)
-        }
         let (isRepeated, previous) = try await editor.peer.driver.read { [basis] state in
             (
                 state.repeatedClaim(on: content.root, by: basis.options) != nil,
@@ -48,18 +43,5 @@ extension EditAttempt {
         guard case .move(let from, let to) = edit.operation else { return edit.copy }
         guard let previous, from != to else { return nil }
         return NewVersion.Copy(version: previous, isCurrent: true, from: from, to: to)
-    }
-
-    /// Before cluster version 4, a commit first saves the attributes of its writes in the table.
-    /// Quotas count the table, but never prevent a commit because of it.
-    private func writeTable(for root: CID, reading tree: TreeReader) async throws {
-        guard destination.draft == AttributeStore.objectDraft, !runs.isEmpty else { return }
-        let rows = DraftRequest.Changes.stream { [runs, base = basis.version?.version?.number] in
-            try AttributeTable.rows(
-                committing: tree.changes(inRuns: runs), as: root, after: base ?? 0)
-        }
-        var table = destination.inInternalDraft(AttributeTable.draft)
-        table.quotaByteCount = nil
-        try await editor.drafts.writer.write(DraftRequest(rows), to: table)
     }
 }

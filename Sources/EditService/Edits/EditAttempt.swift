@@ -119,7 +119,7 @@ struct EditAttempt {
         let listed = absorbed.isEmpty && !isCommit ? 0 : added
         content.reusedByteCount = sharesLayers ? kept + listed : builder.borrowedByteCount
         content.composition = Composition(sharesLayers: sharesLayers, absorbed: absorbed)
-        if sharesLayers, try await keepsNewBlocks() { content.composition?.keepsNewBlocks = true }
+        if sharesLayers, keepsNewBlocks { content.composition?.keepsNewBlocks = true }
         try await commit(content, of: sealed, in: builder, reading: editor.tree(blocks))
         return result
     }
@@ -234,10 +234,8 @@ struct EditAttempt {
 
     /// Whether the stack must stay even if its root is stored already. A draft does not record
     /// whether its writes have allowed a base.
-    private func keepsNewBlocks() async throws -> Bool {
-        guard edit.terms.keepsAllBlocks || basis.writes.contains(where: { $0.byteCount > 0 })
-        else { return false }
-        return try await editor.peer.driver.read(.applied) { $0.clusterVersion >= 9 }
+    private var keepsNewBlocks: Bool {
+        edit.terms.keepsAllBlocks || basis.writes.contains { $0.byteCount > 0 }
     }
 
     private func keepsMemoryPayload() async throws -> Bool {

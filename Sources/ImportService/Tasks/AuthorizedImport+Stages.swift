@@ -90,7 +90,7 @@ extension AuthorizedImport {
             guard let run else {
                 await layer.abort(reason: "the import has nothing to change")
                 return try await environment.perform(
-                    .complete(job.id, lease: lease.id, nil, storable(objects.report)))
+                    .complete(job.id, lease: lease.id, nil, objects.report))
             }
             try await complete(lease, with: layer.sealWrite(of: run), in: layer, objects.report)
         }
@@ -191,14 +191,7 @@ extension AuthorizedImport {
         _ report: ImportReport
     ) async throws {
         try await layer.finish(
-            with: .catalog(.importing(.complete(job.id, lease: lease.id, write, storable(report)))))
-    }
-
-    private func storable(_ given: ImportReport) async throws -> ImportReport {
-        var report = given
-        // The log has the warnings anyway.
-        if try await environment.driver.read({ $0.clusterVersion < 5 }) { report.warned = .init() }
-        return report
+            with: .catalog(.importing(.complete(job.id, lease: lease.id, write, report))))
     }
 
     /// Refuses content that cannot fit even if it has every block of the newest version. The size of

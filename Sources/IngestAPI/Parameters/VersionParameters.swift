@@ -46,7 +46,7 @@ package struct VersionParameters: Equatable, Sendable {
         itemsThatNeedADataset + Self.items(["batch": batch, "cid-options": cidOptions])
     }
 
-    /// The others are hints, which a plain pin and cluster versions 1 and 2 ignore.
+    /// The others are hints, which a plain pin ignores.
     package var itemsThatNeedADataset: [QueryItem] {
         Self.items([
             "message": message.isEmpty ? nil : message, "if-version": expectedVersion?.description,

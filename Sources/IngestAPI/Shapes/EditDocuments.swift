@@ -84,8 +84,8 @@ package struct EditTargetDocument: Equatable, Sendable, Codable {
     package var areOptionsInferred = false
     /// What is at the path, with the draft applied.
     package var entry: Entry?
-    /// Whether a write may set `temporary`. Absent up to release 0.8.0.
-    package var allowsTemporaryDrafts: Bool?
+    /// Whether a write may set `temporary`.
+    package var allowsTemporaryDrafts = true
 
     private enum CodingKeys: String, CodingKey {
         case dataset, path, exists, id, version, root, entry

@@ -33,7 +33,7 @@ package final class APIService: Sendable {
         let (driver, log, metrics) = (peer.driver, peer.log, DaemonMetrics())
         let owners = Owners(driver: driver, fileTokens: settings.fileTokens)
         let access = settings.fileTokens.map { _ in
-            AccessControl(owners: owners, driver: driver, versions: peer.versions)
+            AccessControl(owners: owners, driver: driver)
         }
         let slots = UploadSlots(limit: settings.maxUploads, activity: peer.uploadActivity)
         let defaults = DefaultRedundancy(
@@ -82,7 +82,7 @@ package final class APIService: Sendable {
             try await peer.makeReadable()
         }
         let editor = ClaimEditor(
-            driver: driver, clock: peer.clock, versions: peer.versions,
+            driver: driver, clock: peer.clock,
             recorder: peer.reconciler.recorder, facts: peer.reconciler.facts, owners: owners,
             names: maker.names,
             attributes: maker.editor.drafts.reader.attributes, undoLimit: settings.undoLimit,
@@ -165,7 +165,7 @@ package final class APIService: Sendable {
             .routes,
             ProviderRoutes(localID: peer.id, reader: reader).routes,
             EntryRoutes(reader: reader).routes,
-            FilePlacementRoutes(reader: reader, driver: peer.driver, versions: peer.versions)
+            FilePlacementRoutes(reader: reader, driver: peer.driver)
                 .routes,
         ]
         return Array(groups.joined())
@@ -181,17 +181,17 @@ package final class APIService: Sendable {
             DatasetRoutes(views: views, liveness: liveness).routes,
             MemberRoutes(localID: id, driver: driver, liveness: liveness, monitor: monitor).routes,
             DiskRoutes(
-                driver: driver, versions: peer.versions, monitor: monitor,
+                driver: driver, monitor: monitor,
                 recorder: peer.reconciler.recorder
             ).routes,
-            MaintenanceRoutes(driver: driver, versions: peer.versions, monitor: monitor).routes,
+            MaintenanceRoutes(driver: driver, monitor: monitor).routes,
             OperationRoutes(
                 localID: id, localName: peer.settings.name, driver: driver, scrubber: scrubber,
                 shards: shards
             ).routes,
             ClusterHealthRoutes(monitor: monitor).routes,
             RecoveryRoutes(peer: peer, monitor: monitor).routes,
-            AuditRoutes(driver: driver, versions: peer.versions).routes,
+            AuditRoutes(driver: driver).routes,
             KuboNodeRoutes(localID: id, driver: driver).routes,
         ]
         return Array(groups.joined())

@@ -14,9 +14,6 @@ extension AccessControl {
                 "the token is restricted to certain datasets, but this request can concern others; "
                     + "use a token without that restriction")
         }
-        // Earlier versions merge the pins of one root, whatever their names.
-        guard try await !driver.read(.committed, { $0.hasClaims }) else { return }
-        try await versions.require(version: 3, for: "a token that is restricted to datasets")
     }
 
     /// Responds in the same way to a root that is hidden from the token and to one that is unknown.

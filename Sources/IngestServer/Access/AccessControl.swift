@@ -10,15 +10,13 @@ import UploadService
 struct AccessControl: Sendable {
     let owners: Owners
     let driver: any ReplicatedState
-    let versions: VersionGate
     let registration: OwnerRegistration
     let requests = TokenRequests()
     private let search = TokenSearch()
 
-    init(owners: Owners, driver: any ReplicatedState, versions: VersionGate) {
+    init(owners: Owners, driver: any ReplicatedState) {
         self.owners = owners
         self.driver = driver
-        self.versions = versions
         registration = OwnerRegistration(driver: driver)
     }
 

@@ -16,16 +16,15 @@ final class OwnerRegistration: Sendable {
 
     /// Registers a token from the file if necessary.
     ///
-    /// Before cluster version 3 each token is its own owner. A later registration moves its data.
+    /// A token that was its own owner brings its data along.
     ///
     /// - Returns: `false` if the log is unreachable, so that the token's owner is not settled.
     func register(_ token: TokenRecord) async throws -> Bool {
         let (id, name) = (token.id, token.name)
         if name.isEmpty || registered.withLock({ $0[id] == name }) { return true }
-        let (isSupported, isRecorded) = try await driver.read {
-            ($0.hasClaims, $0.owner(named: name)?.tokens.contains(id) == true)
+        let isRecorded = try await driver.read {
+            $0.owner(named: name)?.tokens.contains(id) == true
         }
-        guard isSupported else { return true }
         if !isRecorded, try await !propose(.registerOwner(name: name, token: id)) { return false }
         registered.withLock { $0[id] = name }
         return true

@@ -139,7 +139,7 @@ struct RootResolver: Sendable {
                     + "`ingest-cli dataset ls` lists the datasets")
         case .unknownVersion(_, .latest): return Problem(.badCID, problem.message)
         case .severalOwners: return Problem(.conflict, problem.message)
-        case .unknownVersion, .needsVersion3: return problem
+        case .unknownVersion: return problem
         }
     }
 }
@@ -170,11 +170,6 @@ extension Problem {
                 .ambiguousReference,
                 "the name '\(name)' has several owners (\(owners.joined(separator: ", "))); select "
                     + "one with --owner or ?owner=, or use the CID")
-        case .needsVersion3(let name):
-            self.init(
-                .upgradeRequired,
-                "selecting a version of '\(name)' by number or tag requires cluster version 3; "
-                    + "upgrade all peers, or use the CID")
         }
     }
 }

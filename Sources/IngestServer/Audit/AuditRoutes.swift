@@ -8,7 +8,6 @@ import UploadService
 /// Lists the audit trail. An admin sees all of it, and any other token what concerns its owner.
 struct AuditRoutes: Sendable {
     let driver: any ReplicatedState
-    let versions: VersionGate
 
     var routes: [Route] {
         [
@@ -20,7 +19,6 @@ struct AuditRoutes: Sendable {
 
     private func page(_ call: APICall) async throws -> AuditPageDocument {
         let parameters = try AuditParameters(parsing: call.query(), now: .now)
-        try await versions.require(version: 4, for: "the audit trail")
         let query = try await driver.read { [token = call.token] in
             try Self.query(parameters, for: token, in: $0)
         }

@@ -44,9 +44,6 @@ extension CatalogRoutes {
     private func receiveAttributes(_ call: APICall, _ parameters: CatalogParameters) async throws
         -> Response
     {
-        try await editor.versions.require(
-            version: parameters.merges ? 6 : parameters.amendedAt == nil ? 4 : 5,
-            for: "copying attributes")
         guard try await driver.read({ !$0.modes.contains(.readOnly) }) else {
             throw UploadServiceError.readOnly
         }

@@ -12,12 +12,10 @@ extension CatalogRoutes {
     /// The value of `DatasetChange.lockDuration` for the parameter `lock-for`.
     func lockDuration(_ text: String?) async throws -> Int? {
         guard let text else { return nil }
-        try await editor.versions.require(version: 4, for: "locking")
         return try LockParameters.policy(text, limit: lockLimit)
     }
 
     private func lock(_ call: APICall) async throws -> Response {
-        try await editor.versions.require(version: 4, for: "locking")
         let now = try await editor.clock.synchronizeClusterTime().millisecondsSinceEpoch
         let parameters = try LockParameters(
             parsing: call.query(), now: WallTime(milliseconds: now), limit: lockLimit

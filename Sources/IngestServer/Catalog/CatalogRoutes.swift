@@ -67,7 +67,6 @@ struct CatalogRoutes: Sendable {
             method, path, scopes: scopes, freshness: isRead ? .current : .local,
             traits: isRead ? .filtersByToken : [.filtersByToken, .audited]
         ) { call in
-            try await editor.versions.require(version: 3, for: "the dataset catalog")
             guard isRead ? true : await driver.catchUp(within: .seconds(2)) else {
                 throw Problem(
                     .unavailable,
@@ -175,7 +174,6 @@ struct CatalogRoutes: Sendable {
         change.shardLimitByteCount = parameters.shardByteLimit
         change.compresses = parameters.compress
         if let compresses = change.compresses {
-            try await editor.versions.require(version: 4, for: "compression")
             if compresses { try BlockCodec.checkAvailable() }
         }
         change.autoCommitDelay = parameters.autoCommitDelay

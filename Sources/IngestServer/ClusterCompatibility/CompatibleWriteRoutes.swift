@@ -62,20 +62,14 @@ struct CompatibleWriteRoutes: Sendable {
             wanted = try await options(
                 ofPin: CID(base), for: cid, overriddenBy: wanted, token: token)
         }
-        let (hasClaims, root, claim) = try await driver.read { [wanted] state in
+        let (root, claim) = try await driver.read { [wanted] state in
             (
-                state.hasClaims, state.root(cid, seenBy: token)?.root,
+                state.root(cid, seenBy: token)?.root,
                 Self.claim(toUpdate: wanted, among: state.ownClaims(on: cid, of: token))
             )
         }
         if let claim {
             try await update(claim, to: wanted, by: token)
-        } else if !hasClaims, token?.isRestricted != true,
-            let existing = try await document(of: cid, for: nil)
-        {
-            guard !wanted.isMet(by: existing) || existing.expireAt != nil else { return existing }
-            _ = try await forward(call, to: APIPath.pin(of: existing.cid), Self.update(to: wanted))
-            return try await document(of: cid, for: nil) ?? existing
         } else if let root {
             try await fetcher.maker.claim(root, wanted, by: token)
         } else {

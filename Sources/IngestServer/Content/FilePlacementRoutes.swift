@@ -18,7 +18,6 @@ struct FilePlacementRoutes: Sendable {
 
     let reader: BlockReader
     let driver: any ReplicatedState
-    let versions: VersionGate
 
     var routes: [Route] {
         [
@@ -62,8 +61,6 @@ struct FilePlacementRoutes: Sendable {
     private func subject(of call: APICall, accepting parameters: [String]) async throws -> Subject {
         let (root, query) = (try call.cid(), try call.query())
         try UnavailableFiles.check(query, accepting: parameters)
-        // Released peers serve no ranges, so their shards cannot be indexed.
-        try await versions.require(version: 2, for: "placement by file")
         let shown = try await driver.read { $0.root(root, as: call.claim, seenBy: call.token) }
         guard let pin = shown else {
             throw Problem(.pinNotFound, "\(root) is not pinned")

@@ -21,11 +21,7 @@ struct EditRoutes: Sendable {
         }
         return edits + [
             catalog.route(.get, APIPath.editTarget, CatalogRoutes.readers.union([.import])) {
-                var target = try await describeTarget($0)
-                target.allowsTemporaryDrafts = try await catalog.driver.read { state in
-                    state.clusterVersion >= 9
-                }
-                return try .json(target)
+                try .json(await describeTarget($0))
             }
         ]
     }
@@ -59,9 +55,6 @@ struct EditRoutes: Sendable {
         if given.operation.kind != .copy || given.owner != nil {
             let dataset = try await dataset(editedBy: given, for: call)
             resolved = dataset
-            if given.isNewVersion {
-                try await maker.peer.versions.require(version: 6, for: "new-version")
-            }
             if given.operation == .commit, given.draftIdentity == nil {
                 parameters.draft = given.draft ?? catalog.defaultDraft
                 parameters.draft =

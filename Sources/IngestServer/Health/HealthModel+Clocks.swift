@@ -20,7 +20,7 @@ extension HealthModel {
                 HealthIssue(
                     code: .clockSkew,
                     message: "the clock of \(label(peer)) is \(Self.text(abs(offset - median))) "
-                        + "\(direction) the other peers",
+                        + "\(direction) the other servers",
                     remedy: "synchronize all clocks, e.g. with `timedatectl set-ntp true`",
                     peers: [peer]))
         }
@@ -29,7 +29,7 @@ extension HealthModel {
             issues.append(
                 HealthIssue(
                     code: .clusterTimeAhead,
-                    message: "cluster time is \(Self.text(lead)) ahead of the peers' clocks, so "
+                    message: "cluster time is \(Self.text(lead)) ahead of the servers' clocks, so "
                         + "new timestamps and expiry times may be wrong",
                     remedy: "synchronize all clocks; if they are correct, cluster time is reset "
                         + "within an hour (before cluster version 4, only if no date would be lost)"

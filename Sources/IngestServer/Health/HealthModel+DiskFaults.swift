@@ -32,7 +32,7 @@ extension HealthModel {
             (status.rejectedPaths ?? [:]).sorted { $0.key < $1.key }.map { path, reason in
                 HealthIssue(
                     code: .diskRejected,
-                    message: "peer \(label(peer)) does not use its disk \(path): \(reason)",
+                    message: "server \(label(peer)) does not use its disk \(path): \(reason)",
                     remedy: "remove the path from storage.disks, or put a usable disk there: mount "
                         + "the right one, or add it with `ingestd disks add`",
                     peers: [peer])
@@ -50,9 +50,9 @@ extension HealthModel {
         let down = Set(observed.attachedDisks.filter { !$0.isDraining }.map(\.owner))
             .intersection(offline)
         guard observed.failureDomain == .disk, !down.isEmpty else { return nil }
-        return "start \(labels(Array(down))); if the other hosts already have their share of a "
+        return "start \(labels(Array(down))); if the other servers already have their share of a "
             + "shard, repair restores it only until it survives one more disk failure, and then "
-            + "waits until the peer returns or is replaced"
+            + "waits until the server returns or is replaced"
     }
 
     /// Holders by their peers, in a stable order.
@@ -63,7 +63,7 @@ extension HealthModel {
     /// Such as `disks /mnt/d1, /mnt/d2 of peer a (…Xy12abcd)`.
     func subject(_ holders: [PeerRecord], of peer: PeerID) -> String {
         let paths = holders.map { $0.disk?.path ?? "(data directory)" }.sorted()
-        return "\(paths.count == 1 ? "disk" : "disks") \(paths.joined(separator: ", ")) of peer "
+        return "\(paths.count == 1 ? "disk" : "disks") \(paths.joined(separator: ", ")) of server "
             + label(peer)
     }
 
@@ -85,7 +85,7 @@ extension HealthModel {
             code: .diskFailed,
             message: "\(subject(disks, of: peer)) \(condition)"
                 + (fault.detail.isEmpty ? "" : " (\(fault.detail))"),
-            remedy: "wait; the peer uses a disk once it has compared its files with the state",
+            remedy: "wait; the server uses a disk once it has compared its files with the state",
             peers: [peer], holders: disks)
         if fault == .replaced {
             (issue.remedy, issue.command) = nextStep(forReplaced: disks[0])
@@ -99,7 +99,8 @@ extension HealthModel {
         remedy: String, command: String?
     ) {
         let name = argument(for: disk)
-        let start = "\(fix), and the peer uses it again automatically. If it is permanently lost, "
+        let start =
+            "\(fix), and the server uses it again automatically. If it is permanently lost, "
         guard !observed.irreplaceable.contains(disk.peer) else {
             return (start + Self.lossRemedy, nil)
         }
@@ -141,22 +142,16 @@ extension HealthModel {
             )
         }
         return (
-            "wait; the peer removes the old disk once repair has restored the protection of its data",
+            "wait; the server removes the old disk once repair has restored the protection of its data",
             nil
         )
     }
 
     private func notes(on status: DiskStatus, of peer: PeerID) -> [String] {
-        var notes = (status.sharedFileSystems ?? []).map { paths in
-            "disks \(paths.joined(separator: ", ")) of peer \(label(peer)) share a file system, so "
+        (status.sharedFileSystems ?? []).map { paths in
+            "disks \(paths.joined(separator: ", ")) of server \(label(peer)) share a file system, so "
                 + "they fail together although they count as separate disks; use this only for trials"
         }
-        if let paths = status.waitingPaths, !paths.isEmpty {
-            notes.append(
-                "peer \(label(peer)) uses \(paths.joined(separator: ", ")) only once cluster "
-                    + "version 4 is active")
-        }
-        return notes
     }
 
     /// A peer with disks gives its data directory no capacity once it should store no shards.
@@ -167,7 +162,7 @@ extension HealthModel {
 
     private var retiredDirectoryNotes: [String] {
         observed.holders.filter { isRetired($0) && $0.copyCount > 0 && !$0.isDraining }.map {
-            "the data directory of peer \(label($0.peer)) takes no new shards but still has "
+            "the data directory of server \(label($0.peer)) takes no new shards but still has "
                 + "\($0.copyCount.counting("file")); move them with `ingest-cli disks drain \($0.peer)`"
         }
     }
@@ -180,7 +175,7 @@ extension HealthModel {
         guard !host.isEmpty, !disk.isEmpty else { return [] }
         return [
             "cluster.failure-domain is host on \(labels(host)) but disk on \(labels(disk)), so host "
-                + "applies and no host gets two fragments of a shard; set the same value on all peers"
+                + "applies and no host gets two fragments of a shard; set the same value on all servers"
         ]
     }
 }

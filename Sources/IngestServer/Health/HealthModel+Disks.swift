@@ -12,10 +12,10 @@ extension HealthModel {
             else { return nil }
             return HealthIssue(
                 code: .rootRecordsMissing,
-                message: "peer \(label(peer)) cannot save root records on "
+                message: "server \(label(peer)) cannot save root records on "
                     + "\(errors.count.counting("disk")) (\(first.value)), so a recovery from "
                     + "\(errors.keys.sorted().joined(separator: ", ")) may lack versions",
-                remedy: "free space there or fix the error; the peer retries automatically",
+                remedy: "free space there or fix the error; the server retries automatically",
                 peers: [peer])
         }
     }
@@ -26,11 +26,11 @@ extension HealthModel {
             let cause = disk.recordError.map { " (\($0))" } ?? ""
             return HealthIssue(
                 code: .rootRecordsMissing,
-                message: "peer \(label(peer)) has not saved \(records)\(cause), so its disk "
+                message: "server \(label(peer)) has not saved \(records)\(cause), so its disk "
                     + "cannot be used to rebuild those pins",
                 remedy: disk.recordError == nil
                     ? "wait for its root-records worker; `ingest-cli workers` shows the progress"
-                    : "free space on its disk or fix the error; the peer retries automatically",
+                    : "free space on its disk or fix the error; the server retries automatically",
                 peers: [peer])
         }
     }

@@ -35,7 +35,7 @@ extension HealthModel {
                 message:
                     "the drain of \(isDraining(peer) ? label(peer) : subject(holders, of: peer)) cannot finish: "
                     + "some of its shards are unreadable",
-                remedy: "start the offline peers and mount the offline disks, or "
+                remedy: "start the offline servers and mount the offline disks, or "
                     + Self.lossRemedy,
                 peers: [peer], holders: holders)
         }
@@ -75,9 +75,7 @@ extension HealthModel {
         guard peers.isEmpty else {
             return ("of the outage of \(labels(peers.sorted()))", "start \(labels(peers.sorted()))")
         }
-        return observed.clusterVersion < 9
-            ? ("repair moves such copies only from cluster version 9", "complete the upgrade")
-            : ("repair finds no better place", "correct peer.host and peer.zone")
+        return ("repair finds no better place", "correct peer.host and peer.zone")
     }
 
     private func drainIssue(of peer: PeerID, _ stalls: [DrainStall], _ cause: DrainStall.Cause)
@@ -87,12 +85,12 @@ extension HealthModel {
         let own = observed.holders.filter { $0.owner == peer }
         let count = stalls.reduce(0) { $0 + $1.shardCount }
         // Several disks can have files of one shard.
-        let (target, held) = own.allSatisfy(\.isMember) ? ("peer", "shard") : ("disk", "file")
+        let (target, held) = own.allSatisfy(\.isMember) ? ("server", "shard") : ("disk", "file")
         let awaited = explanation(ofAwaiting: Set(stalls.flatMap(\.awaitedPeers)))
         let remedy =
             switch cause {
             case .allocations:
-                "allow other peers with `ingest-cli pin update ROOT --no-allocations`"
+                "allow other servers with `ingest-cli pin update ROOT --no-allocations`"
             case .noTarget:
                 "start or add \(target)s, add capacity, choose a redundancy that fits with "
                     + "`ingest-cli dataset set NAME --copies auto`"

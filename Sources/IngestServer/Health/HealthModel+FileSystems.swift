@@ -10,9 +10,9 @@ extension HealthModel {
         spools.filter(\.disk.lacksSpool).map { peer, _ in
             HealthIssue(
                 code: .noCapacity,
-                message: "the data directory of peer \(label(peer)) is full, so uploads through "
-                    + "that peer are rejected",
-                remedy: "free space or inodes on its file system, or upload through another peer",
+                message: "the data directory of server \(label(peer)) is full, so uploads through "
+                    + "that server are rejected",
+                remedy: "free space or inodes on its file system, or upload through another server",
                 peers: [peer], isIndependent: true)
         }
     }
@@ -30,7 +30,7 @@ extension HealthModel {
             guard let free = status.spoolByteCount, free < wanted, !status.lacksSpool else {
                 return nil
             }
-            return "the data directory of peer \(label(peer)) has only "
+            return "the data directory of server \(label(peer)) has only "
                 + "\(ByteCountText.text(free)) for uploads, which therefore write smaller shards; "
                 + "each concurrent upload should have \(ByteCountText.text(wanted)) there"
         }

@@ -13,7 +13,7 @@ extension HealthModel {
                 CertificateExpiry(setting: setting, end: end, now: observed.now).map {
                     HealthIssue(
                         code: $0.hasExpired ? .certificateExpired : .certificateExpiring,
-                        message: "on peer \(label(peer)), \($0.message)", remedy: $0.remedy,
+                        message: "on server \(label(peer)), \($0.message)", remedy: $0.remedy,
                         peers: [peer])
                 }
             }
@@ -60,7 +60,7 @@ extension HealthModel {
                 + "before you change anything"
         } else if !absent.isEmpty {
             next +=
-                ". The step of \(labels(absent)) is unknown; a peer that stays down needs all "
+                ". The step of \(labels(absent)) is unknown; a server that stays down needs all "
                 + "three steps before its next start"
         }
         return [
@@ -77,7 +77,8 @@ extension HealthModel {
 
     private func remedy(forConflictAmong reports: [Report]) -> String {
         let added = reports.filter { $0.secret.next != nil }.map(\.peer)
-        return "the peers have different new secrets, so run `ingestd secret drop` and restart on "
+        return
+            "the servers have different new secrets, so run `ingestd secret drop` and restart on "
             + "\(labels(added)), and add the same file on every server"
     }
 

@@ -11,10 +11,10 @@ extension HealthModel {
                 cause.map { "unreachable from \(label(observed.observer)) (\($0))" } ?? "down"
             var issue = HealthIssue(
                 code: cause == nil ? .peerDown : .peerUnreachable,
-                message: "peer \(label(member.peer)) is \(condition)",
+                message: "server \(label(member.peer)) is \(condition)",
                 remedy: "start it, or restore the network connection to it", peers: [member.peer])
             if observed.probes[member.peer] == .starting {
-                issue.message = "peer \(label(member.peer)) is starting"
+                issue.message = "server \(label(member.peer)) is starting"
                 issue.remedy = "wait; if this persists, read its log"
                 return issue
             }

@@ -10,10 +10,10 @@ extension HealthModel {
         let remedy =
             !down.isEmpty
             ? "start \(labels(down)), so that repair can spread the data that was written meanwhile"
-            : "wait for repair to move them; if it makes no progress, start, extend or remove the peers "
+            : "wait for repair to move them; if it makes no progress, start, extend or remove the servers "
                 + "that are down or full, correct peer.host and peer.zone, or change the allocations "
                 + "with `ingest-cli pin update`"
-        let condition = "on a shared host or zone, or on a peer that their policy excludes"
+        let condition = "on a shared host or zone, or on a server that their policy excludes"
         return shardIssue(.misplaced, \.misplaced, condition, remedy: remedy).map { [$0] } ?? []
     }
 
@@ -58,22 +58,19 @@ extension HealthModel {
         var notes: [String] = []
         if onHost > 0, observed.failureDomain == .disk {
             notes.append(
-                "\(onHost.counting("shard")) would not survive the loss of a host, and no other "
-                    + "placement would; add a host, or use more parity fragments, such as 8+4 on "
-                    + "three hosts")
+                "\(onHost.counting("shard")) would not survive the loss of a server, and no other "
+                    + "placement would; add a server, or use more parity fragments, such as 8+4 on "
+                    + "three servers")
         } else if onHost > 0 {
             notes.append(
                 "\(onHost.counting("shard")) with several replicas or fragments on one host: no "
                     + "other host is allowed or exists; add a host, or correct peer.host")
         }
         if inZone > 0, observed.roots.hasZoneAlternative {
-            let alternative =
-                observed.clusterVersion >= 9
-                ? "that is possible only at the cost of a server, so add servers to the "
-                    + "smaller zones, or use more parity fragments"
-                : "from cluster version 9, repair moves them if that costs no server"
             notes.append(
-                "\(inZone.counting("shard")) would not survive the loss of a zone; \(alternative)")
+                "\(inZone.counting("shard")) would not survive the loss of a zone; that is possible "
+                    + "only at the cost of a server, so add servers to the smaller zones, or use more "
+                    + "parity fragments")
         } else if inZone > 0 {
             notes.append(
                 "\(inZone.counting("shard")) would not survive the loss of a zone, and no other "

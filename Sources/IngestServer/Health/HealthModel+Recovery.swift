@@ -57,7 +57,7 @@ extension HealthModel {
         disks.filter { $0.disk.unknownShardCount > 0 }.map { peer, disk in
             let hasDisks = observed.attachedDisks.contains { $0.owner == peer }
             return
-                "peer \(label(peer)) has set aside \(disk.unknownShardCount.counting("shard file")) in "
+                "server \(label(peer)) has set aside \(disk.unknownShardCount.counting("shard file")) in "
                 + "the folder 'unknown' of its data directory\(hasDisks ? " or disks" : ""); they may be "
                 + "the only copy of data that is newer than the state, see \"Unknown files\" in the manual"
         }

@@ -15,8 +15,8 @@ extension HealthModel {
                 "\(value.isEmpty ? "empty" : value) on \(labels(peers))"
             }
             return
-                "\(name) differs between peers (\(values.joined(separator: "; "))); set the same "
-                + "value on every peer, and restart those that you change"
+                "\(name) differs between servers (\(values.joined(separator: "; "))); set the same "
+                + "value on every server, and restart those that you change"
         }
     }
 }

@@ -12,7 +12,7 @@ extension HealthModel {
         let hasSpare = usable.contains { $0.freeByteCount > $0.capacityByteCount / 4 }
         var issues = byPeer(usable.filter(Self.isNearlyFull)).map { peer, full in
             let isWholePeer = full.count == observed.holders.count { $0.owner == peer }
-            let what = isWholePeer ? "peer \(label(peer))" : subject(full, of: peer)
+            let what = isWholePeer ? "server \(label(peer))" : subject(full, of: peer)
             let canMove = hasSpare && !full.allSatisfy { observed.unrelievable.contains($0.peer) }
             return HealthIssue(
                 code: .nearlyFull,
@@ -28,7 +28,7 @@ extension HealthModel {
                 HealthIssue(
                     code: .noCapacity,
                     message: "\(uploads) with default options are rejected for lack of "
-                        + (failure.lacksSpace ? "free space" : "peers or disks"),
+                        + (failure.lacksSpace ? "free space" : "servers or disks"),
                     remedy: failure.lacksSpace ? usageStep.remedy : failure.text,
                     command: failure.lacksSpace ? usageStep.command : nil,
                     isIndependent: failure.lacksSpace))

@@ -3,7 +3,7 @@ extension HealthModel {
         guard let failure = observed.tokenFileFailure else { return scopeIssues }
         let issue = HealthIssue(
             code: .tokenFileInvalid,
-            message: "peer \(label(observed.observer)) cannot apply its token file: \(failure)",
+            message: "server \(label(observed.observer)) cannot apply its token file: \(failure)",
             remedy: "correct the file at api.token-file; until then no token is added or changed, "
                 + "and deleted lines revoke their tokens only if the file is readable",
             peers: [observed.observer])
@@ -16,7 +16,7 @@ extension HealthModel {
         let issue = HealthIssue(
             code: .tokenFileInvalid,
             message:
-                "the token file of peer \(label(observed.observer)) has tokens without scopes, "
+                "the token file of server \(label(observed.observer)) has tokens without scopes, "
                 + "which grant nothing: \(lines.joined(separator: ", "))",
             remedy: "add scopes such as read,ingest or admin after each of them, in the file at "
                 + "api.token-file",

@@ -8,7 +8,7 @@ extension HealthModel {
         let count = observed.roots.misplacedUploadShards
         let misplaced =
             "\(count.counting("shard")) of open uploads misplaced: another failure could make their "
-            + "clients send them again; repair moves those of resumable uploads once all peers are up"
+            + "clients send them again; repair moves those of resumable uploads once all servers are up"
         return waitingNotes + (count > 0 ? [misplaced] : [])
     }
 

@@ -13,7 +13,7 @@ extension HealthModel {
             return [
                 HealthIssue(
                     code: .voterUnreachable, message: "the voters cannot be listed (\(cause))",
-                    remedy: "retry; if it persists, check the peers' logs for etcd errors")
+                    remedy: "retry; if it persists, check the servers' logs for etcd errors")
             ]
         case .known(let voters):
             let ids = voters.keys.sorted()
@@ -28,7 +28,7 @@ extension HealthModel {
         if observed.members.count == 2, voters.count == 1 {
             return [
                 "\(labels(Array(voters.keys))) is the only voter, so writes stop if it fails; "
-                    + "a third peer gives the cluster three voters"
+                    + "a third server gives the cluster three voters"
             ]
         }
         if voters.count == 1, observed.members.contains(where: \.isDemoted) {
@@ -39,7 +39,9 @@ extension HealthModel {
             ]
         }
         guard voters.count > 1, hosts.count == 1, let host = hosts.keys.first else { return [] }
-        return ["all peers and voters run on host \(host), so the cluster stops if that host fails"]
+        return [
+            "all servers and voters run on host \(host), so the cluster stops if that host fails"
+        ]
     }
 
     private var quorumLoss: HealthIssue {
@@ -85,7 +87,7 @@ extension HealthModel {
             code: .voterUnreachable,
             message: "voter \(label(peer)) is up, but its etcd cannot be reached",
             remedy: "check its log, free disk space and etcd ports (9097 and 9098 by default); if "
-                + "its etcd data is corrupt, stop the peer, delete its etcd directory and restart it",
+                + "its etcd data is corrupt, stop the server, delete its etcd directory and restart it",
             peers: [peer])
     }
 
@@ -99,7 +101,8 @@ extension HealthModel {
                 code: .votersOnOneHost,
                 message: "host \(host) runs \(local.count) of \(voters.count) voters, so writes "
                     + "stop if it fails",
-                remedy: "run peers on at least three hosts and set peer.host on each", peers: local)
+                remedy: "run servers on at least three hosts and set peer.host on each",
+                peers: local)
         }
         return nil
     }
@@ -109,6 +112,6 @@ extension HealthModel {
     }
 
     private func site(of member: PeerRecord) -> VoterSite {
-        VoterSite(member, clusterVersion: observed.clusterVersion)
+        VoterSite(member)
     }
 }

@@ -64,8 +64,8 @@ struct HealthModel {
     private var dataIssues: [HealthIssue] {
         let repair =
             protectionRemedy ?? repairSpaceRemedy ?? serverOutageRemedy
-            ?? "wait for repair, which replaces a down peer's replicas after cluster.grace-period; if it makes "
-            + "no progress, add peers or capacity, or change the redundancy with "
+            ?? "wait for repair, which replaces a down server's replicas after cluster.grace-period; if it makes "
+            + "no progress, add servers or capacity, or change the redundancy with "
             + "`ingest-cli dataset set` or `pin update`"
         let shards = [
             shardIssue(
@@ -78,7 +78,7 @@ struct HealthModel {
             shardIssue(
                 .shardsOffline, \.offline, "unreadable",
                 remedy:
-                    "start or reconnect the peers\(observed.attachedDisks.isEmpty ? "" : " and disks") "
+                    "start or reconnect the servers\(observed.attachedDisks.isEmpty ? "" : " and disks") "
                     + "that `ingest-cli shards ROOT` marks as lost"),
             shardIssue(
                 .underReplicated, \.underReplicated, "under-replicated",
@@ -86,7 +86,7 @@ struct HealthModel {
         ]
         let corrupt = observed.roots.corrupt.sorted { $0.key < $1.key }.map { id, cids in
             let holder = record(id)
-            let (noun, suspect) = holder?.isMember == false ? ("disk", "the") : ("peer", "its")
+            let (noun, suspect) = holder?.isMember == false ? ("disk", "the") : ("server", "its")
             return HealthIssue(
                 code: .corruptReplicas,
                 message:
@@ -134,7 +134,7 @@ struct HealthModel {
         switch code {
         case .shardsLost:
             "commit a draft and put its lost files again, or remove it with `ingest-cli draft discard`"
-        case .shardsOffline: "for a draft, start the peers that are down or unreachable"
+        case .shardsOffline: "for a draft, start the servers that are down or unreachable"
         default: "change a draft's policy with `ingest-cli dataset set`"
         }
     }
@@ -144,7 +144,7 @@ struct HealthModel {
         return [
             HealthIssue(
                 code: .compressionUnavailable,
-                message: "peer \(label(observed.observer)) cannot read or write compressed data",
+                message: "server \(label(observed.observer)) cannot read or write compressed data",
                 remedy: data.failure, peers: [observed.observer], roots: data.roots,
                 drafts: data.drafts)
         ]
@@ -166,7 +166,7 @@ struct HealthModel {
         guard observed.clusterVersion < ClusterVersion.newest else { return [] }
         return [
             "cluster version \(ClusterVersion.newest) is not active yet; it activates once every "
-                + "peer is up, upgraded and not held back by cluster.max-version"
+                + "server is up, upgraded and not held back by cluster.max-version"
         ]
     }
 
@@ -183,7 +183,7 @@ struct HealthModel {
     private var maintenanceNotes: [String] {
         observed.members.compactMap { member in
             member.maintenanceEnd.map {
-                "peer \(label(member.peer)) is in maintenance until "
+                "server \(label(member.peer)) is in maintenance until "
                     + "\(WallTime(milliseconds: $0.millisecondsSinceEpoch)); if it is down, its files "
                     + "and its vote are not replaced before then"
             }

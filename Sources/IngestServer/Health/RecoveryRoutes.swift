@@ -38,7 +38,7 @@ struct RecoveryRoutes: Sendable {
                 .conflict, "the recovery was not finished: \(issue.message); \(issue.remedy)")
         }
         let pending = model.recoveringPeers
-        if !pending.isEmpty, try await peer.driver.read({ $0.isAudited }) {
+        if !pending.isEmpty {
             try await peer.driver.perform(.noteRecoveryFinish)
         }
         for member in observed.members where pending.contains(member.peer) {

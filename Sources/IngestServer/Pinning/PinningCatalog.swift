@@ -19,10 +19,7 @@ struct PinningCatalog: Sendable {
             state.ownPin(cid, of: token).map { status(of: $0, in: state) }
         }
         guard let job else { return pinned }
-        guard job.state != .pinned else {
-            let exists = try await driver.read { $0.isPinnedWithoutClaim(cid) }
-            return pinned ?? (exists ? status(of: job) : nil)
-        }
+        guard job.state != .pinned else { return pinned }
         if let pinned, job.state == .failed, job.created < pinned.created { return pinned }
         return status(of: job)
     }
@@ -35,8 +32,7 @@ struct PinningCatalog: Sendable {
                     return false
                 }
                 // A pinned root is never listed as failed: clients delete those, which would remove the pin.
-                if state.root(job.root, seenBy: token) != nil { return false }
-                return state.isPinnedWithoutClaim(job.root) == (job.state == .pinned)
+                return state.root(job.root, seenBy: token) == nil && job.state != .pinned
             }
         }
         var results = PinningResults()
@@ -134,11 +130,6 @@ struct PinningCatalog: Sendable {
             before = last
         }
     }
-}
-
-extension PinsetState {
-    /// Before cluster version 3, a request can succeed through a pin that belongs to another owner.
-    fileprivate func isPinnedWithoutClaim(_ cid: CID) -> Bool { !hasClaims && root(cid) != nil }
 }
 
 // Clients page by time alone, so a pin's ordinal becomes the nanoseconds within its millisecond.

@@ -12,8 +12,7 @@ extension PinsetState {
     func pinsToRemove(on cid: CID, within reach: RemovalReach, by token: TokenRecord?) throws
         -> [PinReference]
     {
-        guard let pin = root(cid, seenBy: token) else { return [] }
-        guard hasClaims else { return [try pinToReplace(pin, by: token)] }
+        guard root(cid, seenBy: token) != nil else { return [] }
         var claims = ownClaims(on: cid, of: token)
         if claims.isEmpty {
             claims = liveClaims(on: cid).filter { token?.maySee($0.options) != false }
@@ -34,10 +33,9 @@ extension PinsetState {
     }
 
     private func removable(_ pin: RootRecord, by token: TokenRecord?) throws -> PinReference {
-        // Before cluster version 3, other owners may rely on the same pin.
         guard
             token?.isAdmin != false
-                || hasClaims && token?.mayRemove(name: pin.options.name, owner: pin.owner) == true
+                || token?.mayRemove(name: pin.options.name, owner: pin.owner) == true
         else {
             throw Problem(
                 .forbidden,

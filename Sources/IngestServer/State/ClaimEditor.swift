@@ -19,7 +19,6 @@ struct ClaimEditor: Sendable {
 
     let driver: any ReplicatedState
     let clock: ClusterClock
-    let versions: VersionGate
     let recorder: RootRecorder
     let facts: FactRecorder
     let owners: Owners
@@ -143,13 +142,6 @@ struct ClaimEditor: Sendable {
         try await attributes.announce(changing: claims.filter(\.isLive))
         for command in commands { try await driver.perform(command) }
         await recordRemoval(of: try await roots(describing: claims))
-    }
-
-    /// Removes a root before cluster version 3.
-    func removeUnclaimed(_ root: CID, until end: LogTime?) async throws {
-        try await checkIsWritable()
-        try await driver.perform(end.map { .removeRoot(root, until: $0) } ?? .unpin(root))
-        await recordRemoval(of: [root])
     }
 
     static func removals(of ids: [ClaimID], until end: LogTime?, keeping kept: [ClaimID])

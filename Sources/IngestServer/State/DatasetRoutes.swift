@@ -111,11 +111,11 @@ struct DatasetRoutes: Sendable {
             guard let root = state.root(cid, seenBy: token) else { return nil }
             let claim = state.displayedClaim(
                 on: root.root, named: query?.name, owner: query?.owner, seenBy: token)
-            if state.hasClaims, claim == nil { return nil }
-            if let claim, query?.name != nil {
+            guard let claim else { return nil }
+            if query?.name != nil {
                 return DatasetDocument(claim, in: state, with: &assessor)
             }
-            let record = claim.flatMap { state.record(of: $0) } ?? root
+            let record = state.record(of: claim) ?? root
             return DatasetDocument(record, describing: claim, in: state, with: &assessor)
         }
     }

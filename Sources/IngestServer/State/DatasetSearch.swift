@@ -50,8 +50,7 @@ struct DatasetSearch: Sendable {
         -> Bool
     {
         let all =
-            state.hasClaims
-            ? state.claims(on: record.root).filter(\.isLive).map(\.options) : [record.options]
+            state.claims(on: record.root).filter(\.isLive).map(\.options)
         return all.contains { options in
             token?.maySee(options) != false
                 && words.allSatisfy { word in

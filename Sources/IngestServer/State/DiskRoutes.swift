@@ -8,7 +8,6 @@ import Pinset
 /// Lists, drains and removes disks. A data directory that stores shards counts as one.
 struct DiskRoutes: Sendable {
     let driver: any ReplicatedState
-    let versions: VersionGate
     let monitor: HealthMonitor
     let recorder: RootRecorder
 
@@ -62,7 +61,6 @@ struct DiskRoutes: Sendable {
 
     private func setDraining(_ text: String, _ isDraining: Bool) async throws -> Response {
         let holder = try await holder(text)
-        try await versions.require(version: 4, for: "draining a disk")
         try await driver.perform(.disk(.setDraining(holder.peer, isDraining)))
         return Response(status: .noContent)
     }
@@ -91,10 +89,11 @@ struct DiskRoutes: Sendable {
             throw Problem(
                 .conflict, "uploads in progress have reserved space on \(subject); retry later")
         }
-        let waivesGuard = try await driver.read { terms.waivesGuard(in: $0) }
         try await driver.perform(
             .disk(
-                .remove(holder.peer, acceptingLoss: terms.acceptsLoss, acceptingWeaker: waivesGuard)
+                .remove(
+                    holder.peer, acceptingLoss: terms.acceptsLoss,
+                    acceptingWeaker: terms.acceptsWeaker)
             ))
         try await recorder.replaceOfflineMirrors()
         return Response(status: .noContent)

@@ -8,7 +8,6 @@ import UploadService
 /// Prepares peers for being stopped: temporarily with maintenance, permanently with demotion.
 struct MaintenanceRoutes: Sendable {
     let driver: any ReplicatedState
-    let versions: VersionGate
     let monitor: HealthMonitor
 
     var routes: [Route] {
@@ -35,7 +34,6 @@ struct MaintenanceRoutes: Sendable {
 
     private func setMaintenance(_ text: String, until end: LogTime?) async throws {
         let members = try await driver.members(listedIn: text)
-        try await versions.require(version: 4, for: "maintenance")
         try await driver.perform(.setMaintenance(members, until: end))
     }
 
@@ -46,7 +44,6 @@ struct MaintenanceRoutes: Sendable {
                 .conflict,
                 "peer \(member) has no vote to give up: it is standalone or uses an external etcd")
         }
-        try await versions.require(version: 4, for: "demoting a peer")
         try await driver.perform(.setDemoted(member, isDemoted))
         return Response(status: .noContent)
     }

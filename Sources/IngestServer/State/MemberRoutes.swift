@@ -104,11 +104,8 @@ struct MemberRoutes: Sendable {
                 discard its replicas with `ingest-cli peers rm --accept-loss` (accept-loss=true)
                 """)
         }
-        let (weakening, waivesGuard) = try await driver.read { state in
-            (
-                terms.weakening(byRemoving: state.withDisks([member]), noun: "peers", in: state),
-                terms.waivesGuard(in: state)
-            )
+        let weakening = try await driver.read { state in
+            terms.weakening(byRemoving: state.withDisks([member]), noun: "peers", in: state)
         }
         if let weakening { throw Problem(.conflict, "peer \(member) \(weakening)") }
         try await driver.releaseIdleReservations(on: driver.read { $0.withDisks([member]) })
@@ -129,7 +126,8 @@ struct MemberRoutes: Sendable {
                 upload.abandonment(reason: "peer \(member), which took it, was removed"))
         }
         try await driver.perform(
-            .forgetPeer(member, acceptingLoss: terms.acceptsLoss, acceptingWeaker: waivesGuard))
+            .forgetPeer(
+                member, acceptingLoss: terms.acceptsLoss, acceptingWeaker: terms.acceptsWeaker))
         return Response(status: .noContent)
     }
 

@@ -13,7 +13,6 @@ extension PinRoutes {
         async throws -> PinDocument
     {
         try await editor.checkIsWritable()
-        try await editor.versions.require(version: 2, for: "updating a pin")
         let change = try await editor.change(from: parameters)
         let (root, token, caller) = (target.root, call.token, call.caller)
         let live = try await driver.read(.linearizable) { $0.claims(on: root).filter(\.isLive) }
@@ -45,9 +44,7 @@ extension PinRoutes {
         async throws -> Response
     {
         let (found, isRestored) =
-            try await driver.read({ $0.hasClaims })
-            ? try await restoreClaims(target, expecting: wanted, for: call)
-            : try await restoreUnclaimed(target.root, for: call)
+            try await restoreClaims(target, expecting: wanted, for: call)
         guard let document = found?.redacted(for: call.token) else {
             throw Problem(
                 .pinNotFound,
@@ -91,27 +88,6 @@ extension PinRoutes {
         return (document, !restored.isEmpty)
     }
 
-    private func restoreUnclaimed(_ cid: CID, for call: APICall) async throws -> (
-        PinDocument?, isRestored: Bool
-    ) {
-        let (before, isRestorable) = try await driver.read {
-            ($0.root(cid)?.root == cid ? $0.pins(for: cid).first : nil, $0.isRestorable(cid))
-        }
-        // A root that was added again with an expiry may have been permanent before.
-        if isRestorable, before == nil || before?.expireAt != nil {
-            let removed = try await driver.read { state in
-                state.allRemovedRoots.last { $0.record.root == cid }?.record
-            }
-            try Permission.change.check(
-                call.token, name: removed?.options.name ?? "", owner: removed?.owner)
-            try await editor.perform(.restoreRoot(cid), on: cid, by: call.caller) {
-                $0.charges(ofRestoring: cid)
-            }
-        }
-        let after = try await driver.read { $0.pins(for: cid).first }
-        return (after.map { PinDocument($0) }, isRestorable && after != before)
-    }
-
     // MARK: Removing
 
     /// - Parameter sparesLive: Permanently deletes only claims that are already removed.
@@ -145,25 +121,21 @@ extension PinRoutes {
                 document?.claims = claims.map { state.document(of: $0, removedUntil: end) }
                 return (claims, document)
             }
-            if sparesLive, state.hasClaims || state.root(root)?.root == root {
+            if sparesLive {
                 throw Problem(.pinNotFound, "\(root) has no removed version or pin to delete")
             }
-            return ([], try state.unclaimedPinToRemove(target, for: token).map { PinDocument($0) })
+            try state.checkIsNoPartOfRoot(root, for: token)
+            return ([], nil)
         }
         guard var document = found else { throw Self.notPinned(root) }
-        if claims.isEmpty {
-            try await editor.removeUnclaimed(root, until: end)
-        } else {
-            try await editor.remove(claims, until: end)
-        }
+        try await editor.remove(claims, until: end)
         if let end { document.expireAt = WallTime(milliseconds: end.millisecondsSinceEpoch) }
         var response = try Response.json(document)
-        response.headers[.pinClaims] = "\(max(1, claims.count))"
+        response.headers[.pinClaims] = "\(claims.count)"
         return response
     }
 
-    /// The claims on a root, or with `removal` those that such a removal would take. It is no
-    /// parameter of the removal itself, because an older peer that ignored it would delete them.
+    /// The claims on a root, or with `removal` those that such a removal would take.
     func listClaims(_ call: APICall) async throws -> Response {
         let removal = try call.query().first { $0.name == "removal" }.map { $0.value ?? "" }
         guard [nil, "undoable", "immediate", "removed"].contains(removal) else {
@@ -246,35 +218,12 @@ extension PinsetState {
         return permitted.contains(where: \.isLive) ? permitted.filter(\.isLive) : permitted
     }
 
-    /// The pin to remove before cluster version 3. From then on this only rejects parts of roots.
-    fileprivate func unclaimedPinToRemove(_ target: Resolution, for token: TokenRecord?) throws
-        -> PinRecord?
-    {
-        let cid = target.root
-        guard let stored = storedRoot(cid) else {
-            guard token?.mayListAllPins != false, let part = pins(for: cid).first,
-                part.type != .meta
-            else { return nil }
-            throw Problem(
-                .conflict,
-                "\(cid) is a \(part.type.rawValue) of root \(part.root); unpin the root instead")
-        }
-        guard !hasClaims else { return nil }
-        guard token?.isAdmin != false else {
-            throw Problem(
-                .upgradeRequired,
-                "the manage scope requires cluster version 3; upgrade all peers, or use an admin token"
-            )
-        }
-        guard root(cid)?.root == cid else { return removedPins.last { $0.root == cid } }
-        guard
-            target.name == nil || target.name == stored.options.name && target.owner == stored.owner
-        else {
-            throw Problem(
-                .conflict,
-                "the root of the removed pin '\(target.name ?? "")' is pinned again as "
-                    + "'\(stored.options.name)'; remove that pin by its name or CID")
-        }
-        return pin(of: stored)
+    fileprivate func checkIsNoPartOfRoot(_ cid: CID, for token: TokenRecord?) throws {
+        guard storedRoot(cid) == nil, token?.mayListAllPins != false,
+            let part = pins(for: cid).first, part.type != .meta
+        else { return }
+        throw Problem(
+            .conflict,
+            "\(cid) is a \(part.type.rawValue) of root \(part.root); unpin the root instead")
     }
 }

@@ -6,15 +6,12 @@ import UploadService
 /// What a request to remove a peer or a disk accepts.
 struct RemovalTerms {
     let acceptsLoss: Bool
-    private let acceptsWeaker: Bool
+    let acceptsWeaker: Bool
 
     init(_ query: [QueryItem]) {
         acceptsLoss = query.contains { $0.name == "accept-loss" && $0.value == "true" }
         acceptsWeaker = query.contains { $0.name == "accept-weaker" && $0.value == "true" }
     }
-
-    /// Whether the command must waive the guard, which the state has from cluster version 9.
-    func waivesGuard(in state: PinsetState) -> Bool { acceptsWeaker && state.clusterVersion >= 9 }
 
     /// Why holders whose files have been copied cannot be removed yet, as a predicate about them.
     ///

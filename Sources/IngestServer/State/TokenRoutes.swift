@@ -50,21 +50,6 @@ struct TokenRoutes: Sendable {
             throw Problem(
                 .badParameter, "parameter 'scopes' is required, e.g. scopes=read,ingest")
         }
-        if scopes.contains(.manage) {
-            try await versions.require(version: 3, for: "the manage scope")
-        }
-        if scopes.contains(.import) {
-            try await versions.require(version: 4, for: "the import scope")
-        }
-        if !parameters.datasets.isEmpty {
-            try await versions.require(version: 3, for: "a token that is restricted to datasets")
-        }
-        if !parameters.readDatasets.isEmpty {
-            try await versions.require(version: 9, for: "a token with read-only patterns")
-        }
-        if !parameters.label.isEmpty {
-            try await versions.require(version: 4, for: "a token label")
-        }
         if parameters.removesQuota {
             try await versions.require(version: 10, for: "removing a quota")
         }
@@ -93,7 +78,6 @@ struct TokenRoutes: Sendable {
     {
         let parameters = try RotationParameters(parsing: query, now: .now)
         try checkAuthentication()
-        try await versions.require(version: 3, for: "rotating a token")
         let old = try await select(idOrName).current()
         let overlapEnd = LogTime(parameters.overlapEnd)
         let end = parameters.expireAt.map { LogTime($0) } ?? old.end

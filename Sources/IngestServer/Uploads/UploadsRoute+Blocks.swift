@@ -11,9 +11,8 @@ extension UploadsRoute {
         let id = try Self.id(call.argument)
         try await checkControl(of: id, by: call.token)
         let shards = try await maker.shards(ofPredecessor: id, owner: call.token?.owner)
-        let canRelease = try await maker.peer.driver.read(.applied) { $0.clusterVersion >= 8 }
         let isByShard =
-            try canRelease && call.query().contains(QueryItem(name: "by-shard", value: "true"))
+            try call.query().contains(QueryItem(name: "by-shard", value: "true"))
         let body = ResponseBody { [maker] writer in
             if isByShard {
                 try await maker.listBlocksByShard(in: shards) { try await writer.write($0) }

@@ -21,10 +21,8 @@ struct UploadsRoute: Sendable {
 
     func limits() async throws -> Response {
         var fields = UploadDialect.limits(lease: uploads.leaseSeconds)
-        if try await maker.peer.driver.read(.applied, { $0.clusterVersion >= 7 }) {
-            // The other half of the slots stays free for other clients.
-            fields[.uploadStreams] = "\(max(1, slots.limit / 2))"
-        }
+        // The other half of the slots stays free for other clients.
+        fields[.uploadStreams] = "\(max(1, slots.limit / 2))"
         return Response(status: .noContent, headers: fields)
     }
 

@@ -12,8 +12,6 @@ package struct DiskStatus: Codable, Equatable, Sendable {
     package var unknownShardCount: Int
     /// `nil` unless a recovery is pending.
     package var recovery: RecoveryStatus?
-    /// Configured disks that cannot be attached before cluster version 4.
-    package var waitingPaths: [String]?
     /// Why each configured disk that is not in the state cannot be attached, by path.
     package var rejectedPaths: [String: String]?
     /// Groups of disks that are on the same file system.
@@ -51,7 +49,6 @@ package struct DiskStatus: Codable, Equatable, Sendable {
         case recordErrorsByPath = "record_errors_by_path"
         case unknownShardCount = "unknown_shards"
         case recovery, encryption, keys, scrubs, uploads
-        case waitingPaths = "waiting_paths"
         case rejectedPaths = "rejected_paths"
         case sharedFileSystems = "shared_file_systems"
         case spoolByteCount = "spool_bytes"

@@ -65,8 +65,8 @@ package protocol ClusterLog: Sendable {
     /// Lets the engine forget entries up to and including `index`. Peers keep their archives.
     func trim(through index: LogIndex) async throws(LogError)
 
-    /// Reports the active cluster version, which tells the engine what all peers write.
-    func use(clusterVersion: Int)
+    /// Reports the rules of the active cluster version, which tell the engine what all peers write.
+    func use(_ rules: ReplayRules)
 
     /// Reports the last command that this peer applied. `nextEntries` throws `diverged` if the log
     /// has something else at its index.
@@ -80,7 +80,7 @@ extension ClusterLog {
     package var isDurable: Bool { false }
 
     /// For engines that work alike at every version.
-    package func use(clusterVersion: Int) {}
+    package func use(_ rules: ReplayRules) {}
 
     /// For engines that cannot be rolled back separately from the state.
     package func expect(_ requestID: RequestID, at index: LogIndex) {}

@@ -66,24 +66,6 @@ extension PinsetState {
             .reduce(Charge()) { $0 + Charge($1.description) }
     }
 
-    /// What restoring a removed root adds, by owner.
-    package func charges(ofRestoring cid: CID) -> [String: Charge] {
-        if hasClaims { return charges(ofRestoring: Claim.lastRemoved(among: claims(on: cid))) }
-        guard roots[cid] == nil, let upload = removals(of: cid).last,
-            let root = removedRoots[upload]?.record
-        else { return [:] }
-        var cids: [String: [CID]] = [:]
-        for (owner, layout) in chargedLayouts(of: root) {
-            cids[owner, default: []] += shardCIDs(ofUpload: layout)
-        }
-        var charges: [String: Charge] = [:]
-        for (owner, shards) in cids { charges[owner] = charge(ofShards: shards, for: owner) }
-        for item in overheads(of: root) {
-            charges[item.owner, default: Charge()].overheadByteCount.addClamping(item.byteCount)
-        }
-        return charges
-    }
-
     /// What restoring removed claims adds, by owner.
     package func charges(ofRestoring claims: [Claim]) -> [String: Charge] {
         var charges: [String: Charge] = [:]
@@ -143,7 +125,6 @@ extension PinsetState {
         ofUpdating cid: CID, with change: PinChange, by caller: PinCaller
     ) -> [String: Charge] {
         guard var options = roots[cid]?.options else { return [:] }
-        guard hasClaims else { return growth(of: options, by: change) }
         let own = claims(on: cid, updatedBy: caller)
         guard own.isEmpty else { return charges(ofUpdating: own, with: change) }
         (options.name, options.origins, options.metadata) = ("", [], PinMetadata())
@@ -184,7 +165,7 @@ extension PinsetState {
         }
         if let crowd = catalog.crowdedRoots[root.root] { return crowd.overheads + layouts }
         let records: [(owner: String?, charge: Charge)] =
-            hasClaims
+            rules.hasClaims
             ? claims(on: root.root).filter(\.isLive).map { ($0.owner, Charge(recordOf: $0)) }
             : [(root.owner, Charge(recordOf: root.options))]
         return records.compactMap { item in item.owner.map { ($0, item.charge.overheadByteCount) } }

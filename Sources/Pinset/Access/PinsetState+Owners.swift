@@ -58,10 +58,8 @@ extension PinsetState {
         owners.records[id] == nil ? ownerID(ofToken: id) : id
     }
 
-    /// The owners that a user means by an owner ID, a token ID, a name or `noOwner`. There are
-    /// several only before cluster version 3, when tokens with one name are separate owners.
+    /// The owner that a user means by an owner ID, a token ID, a name or `noOwner`.
     package func ownerIDs(matching text: String) -> Set<String> {
-        guard hasClaims else { return unclaimedOwnerIDs(matching: text) }
         let isID = text == Self.noOwner || tokens[text] != nil || owners.byToken[text] != nil
         return [(isID ? nil : owners.byName[text]) ?? currentOwner(text)]
     }
@@ -83,7 +81,7 @@ extension PinsetState {
         let removesQuota = clusterVersion >= 10 ? token.removesQuota : !isInUse
         if token.quotaByteCount != nil || removesQuota && record.quotaByteCount != nil {
             record.quotaByteCount = token.quotaByteCount
-            if clusterVersion >= 5 { record.quotaPosition = appliedIndex }
+            if rules.recordsChangePositions { record.quotaPosition = appliedIndex }
         }
         record.hasLostTokens = false
         add(token: token.id, to: record)
@@ -186,7 +184,7 @@ extension PinsetState {
             let candidate =
                 "\(String(stem)).\(suffix.prefix(8))" + (attempt > 0 ? ".\(attempt)" : "")
             let isFree =
-                clusterVersion >= 9
+                rules.renamesUniquelyAcrossOwners
                 ? datasets(named: candidate).isEmpty
                 : owners.allSatisfy { dataset(named: candidate, owner: $0) == nil }
             if isFree { return candidate }

@@ -119,7 +119,7 @@ extension PinsetState {
         var added = token
         added.owner = token.id
         // The new token must not count among the owner's valid ones yet.
-        if hasClaims { assignOwner(of: added) }
+        if rules.hasClaims { assignOwner(of: added) }
         added.owner = ownerID(ofToken: token.id)
         tokens[token.id] = added
         dirty.tokens.append(token.digest)

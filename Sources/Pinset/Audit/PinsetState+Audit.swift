@@ -14,10 +14,8 @@ extension PinsetState {
         let peers: [PeerID: PeerRecord]?
     }
 
-    package var isAudited: Bool { clusterVersion >= 4 }
-
     mutating func beginAudit(of command: Command) -> AuditBaseline {
-        if isAudited { catalog.baseline = CatalogBaseline() }
+        if rules.isAudited { catalog.baseline = CatalogBaseline() }
         return AuditBaseline(
             tokens: tokens, dirtyTokenCount: dirty.tokens.count, imports: imports.jobs,
             modes: modes,
@@ -28,7 +26,7 @@ extension PinsetState {
     mutating func finishAudit(of proposed: Command, since baseline: AuditBaseline, isRefused: Bool)
     {
         let previous = catalog.baseline.take()
-        guard isAudited, !isRefused else { return }
+        guard rules.isAudited, !isRefused else { return }
         let command = proposed.unattributed
         let changes =
             clusterChanges(by: command, since: baseline)

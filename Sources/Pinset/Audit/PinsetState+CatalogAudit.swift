@@ -48,7 +48,7 @@ extension PinsetState {
     /// The start and the end of an import stand for the other changes to its draft.
     private func discardsKeptData(_ command: Command) -> Bool {
         switch command {
-        case .catalog(.importing(.cancel)), .catalog(.discardDraft): clusterVersion >= 5
+        case .catalog(.importing(.cancel)), .catalog(.discardDraft): rules.auditsDiscards
         default: false
         }
     }

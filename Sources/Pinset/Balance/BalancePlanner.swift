@@ -157,7 +157,7 @@ package struct BalancePlanner: Sendable {
                 return true
             }
             // Before cluster version 8, the fullest holder of a replica drops it, whichever that is.
-            if state.clusterVersion >= 8 || record.fragmentOf != nil { refused.insert(kind) }
+            if state.rules.placesByShares || record.fragmentOf != nil { refused.insert(kind) }
         }
         return false
     }

@@ -130,7 +130,7 @@ extension PinsetState {
     @discardableResult
     mutating func save(_ plan: PlannedClaim) -> ClaimResult {
         if var dataset = plan.dataset {
-            if clusterVersion >= 4, dataset.policy.redundancy == nil {
+            if rules.inheritsDatasetPolicy, dataset.policy.redundancy == nil {
                 dataset.policy.redundancy = plan.claim.options.policy.redundancy
             }
             dataset.isProvisional = false
@@ -150,7 +150,7 @@ extension PinsetState {
                 id: DatasetID(rawValue: catalog.lastID + 2), name: name, owner: owner,
                 createdAt: createdAt ?? logTime)
         dataset.isRemoved = false
-        if clusterVersion >= 4 { dataset.policy.redundancy = redundancy(of: dataset) }
+        if rules.inheritsDatasetPolicy { dataset.policy.redundancy = redundancy(of: dataset) }
         return dataset
     }
 

@@ -99,7 +99,7 @@ extension PinsetState {
     /// The copy of an amendment keeps the time of its original.
     private func dated(_ amendment: VersionAttributes?) -> VersionAttributes? {
         var dated = amendment
-        dated?.amendedAt = clusterVersion >= 5 ? amendment?.amendedAt ?? logTime : nil
+        dated?.amendedAt = rules.recordsChangePositions ? amendment?.amendedAt ?? logTime : nil
         return dated
     }
 

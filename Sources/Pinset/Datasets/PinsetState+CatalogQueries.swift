@@ -29,9 +29,8 @@ package enum VersionScope: Sendable {
     case pinnedOrRemoved
 }
 
-/// Looks up claims and datasets. There are none before cluster version 3.
+/// Looks up claims and datasets.
 extension PinsetState {
-    package var hasClaims: Bool { clusterVersion >= 3 }
 
     package func claim(_ id: ClaimID) -> Claim? { catalog.claims[id] }
 
@@ -180,7 +179,6 @@ extension PinsetState {
     package func root(_ cid: CID, seenBy token: TokenRecord?) -> RootRecord? {
         guard let root = root(cid) else { return nil }
         guard let token, !token.mayListAllPins else { return root }
-        guard hasClaims else { return token.maySee(root.options) ? root : nil }
         let visible = claims(on: root.root).filter { $0.isLive && token.maySee($0.options) }
         return Claim.displayed(among: visible).flatMap { record(of: $0) }
     }

@@ -164,7 +164,7 @@ extension PinsetState {
     /// A claim gets at least the redundancy of the dataset that it joins, and loses none of its own.
     private func policy(afterMoving claim: Claim) -> AllocationPolicy {
         let own = claim.options.policy
-        guard clusterVersion >= 4,
+        guard rules.inheritsDatasetPolicy,
             let required = dataset(named: claim.options.name, owner: claim.owner).flatMap(
                 redundancy),
             !spread.isAtLeastAsStrong(own.redundancy, as: required)

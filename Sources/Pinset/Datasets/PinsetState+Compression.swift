@@ -24,7 +24,7 @@ extension PinsetState {
     ///
     /// - Returns: `nil` if its claims disagree, and for drafts and attributes, which keep their form.
     package func wantedCompression(ofLayout id: UploadID) -> Bool? {
-        guard clusterVersion >= 4, let root = savedPin(using: id)?.record,
+        guard rules.compressesShards, let root = savedPin(using: id)?.record,
             let layout = root.layouts.first(where: { $0.upload == id })
         else { return nil }
         let own = Set((layout.claims?.users ?? []) + (layout.claims?.keepers ?? []))

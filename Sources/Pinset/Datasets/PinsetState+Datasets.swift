@@ -81,7 +81,7 @@ extension PinsetState {
                 .tooLong(field: "name", byteCount: name.utf8.count, limit: Self.nameByteLimit))
         }
         var dataset = datasetToWrite(named: name, owner: owner)
-        if clusterVersion >= 4, catalog.datasets[dataset.id] == nil,
+        if rules.limitsDatasetsByOwner, catalog.datasets[dataset.id] == nil,
             catalog.emptyByOwner[owner ?? Self.noOwner]?.count ?? 0 >= Self.emptyDatasetLimit
         {
             throw .catalog(.tooManyEmptyDatasets)
@@ -104,7 +104,9 @@ extension PinsetState {
     mutating func move(_ original: Dataset, toName name: String, owner: String?) throws(Refusal) {
         guard !name.isEmpty else { throw .catalog(.needsName) }
         if let other = dataset(named: name, owner: owner), other.id != original.id {
-            guard clusterVersion >= 4 ? catalog.holdsNoData(other.id) : catalog.isEmpty(other.id)
+            guard
+                rules.limitsDatasetsByOwner
+                    ? catalog.holdsNoData(other.id) : catalog.isEmpty(other.id)
             else { throw .catalog(.nameTaken(name)) }
             deleteDataset(other.id)
         }
@@ -180,12 +182,12 @@ extension PinsetState {
             noteChange(of: id)
             updateDraftPolicies(of: id)
         }
-        if clusterVersion >= 4 {
+        if rules.limitsDatasetsByOwner {
             for owner in Set(claims.map { $0.owner ?? Self.noOwner }).sorted() {
                 forgetSurplusDatasets(of: owner)
             }
         }
-        while clusterVersion < 4, catalog.emptyDatasets.count > Self.emptyDatasetLimit,
+        while !rules.limitsDatasetsByOwner, catalog.emptyDatasets.count > Self.emptyDatasetLimit,
             let oldest = catalog.emptyDatasets.first
         {
             deleteDataset(oldest)

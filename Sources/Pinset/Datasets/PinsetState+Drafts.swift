@@ -79,7 +79,7 @@ extension PinsetState {
             throw .catalog(.cidOptionsDiffer(draft: name, expected: draft.cidOptions ?? ""))
         }
         write.policy = dataset.policy.applied(to: options, request, intent: commit.intent)
-        if clusterVersion >= 4 {
+        if rules.inheritsDatasetPolicy {
             write.deferred = draft.isInternal && !id.isImport ? nil : request.deferred
             if catalog.datasets[dataset.id] == nil { dataset.isProvisional = true }
             // A provisional dataset goes with its drafts, so their options cannot outlast them.
@@ -132,7 +132,7 @@ extension PinsetState {
     }
 
     mutating func discardDraft(_ id: DraftID, ifSequence sequence: Int?) throws(Refusal) {
-        if clusterVersion >= 4, id.name == DraftID.attributes, draft(id) == nil {
+        if rules.hasAttributes, id.name == DraftID.attributes, draft(id) == nil {
             return discardLostAttributes(of: id.dataset)
         }
         guard var draft = draft(id), sequence == nil || sequence == draft.writes.last?.sequence
@@ -142,7 +142,7 @@ extension PinsetState {
         save(draft)
         // An import discards a damaged draft before it writes to the dataset.
         let isImporting = imports.jobs.values.contains { $0.isRunning && $0.dataset == id.dataset }
-        if clusterVersion >= 7, isImporting { return }
+        if rules.keepsDatasetsOfImports, isImporting { return }
         if dataset(id.dataset)?.isProvisional == true, catalog.holdsNoData(id.dataset) {
             deleteDataset(id.dataset)
         }

@@ -41,7 +41,7 @@ extension PinsetState {
     mutating func noteWrite(
         to id: DatasetID, storedWith policy: AllocationPolicy, isVersion: Bool = true
     ) {
-        guard clusterVersion >= 4, var dataset = dataset(id),
+        guard rules.inheritsDatasetPolicy, var dataset = dataset(id),
             let required = dataset.policy.redundancy.map(minimumStrength)
         else { return }
         // The upload may have begun before the redundancy was raised.
@@ -74,7 +74,7 @@ extension PinsetState {
 
     /// Edits, and the merges of drafts.
     private func toleratesDegradedShards(_ options: UploadOptions) -> Bool {
-        guard clusterVersion >= 4 else { return false }
+        guard rules.marksEdits else { return false }
         return options.request?.isEdit == true
             || options.purpose == .compaction
                 && options.sources.contains { stacks[$0]?.draft != nil }

@@ -22,7 +22,8 @@ extension PinsetState {
     ///
     /// A write to a removed dataset gets no ID, because it restores the name.
     package func bindingDataset(_ options: UploadOptions) -> UploadOptions {
-        guard clusterVersion >= 4, let dataset = dataset(writtenWith: options), !dataset.isRemoved
+        guard rules.bindsWritesToDatasets, let dataset = dataset(writtenWith: options),
+            !dataset.isRemoved
         else { return options }
         var bound = options
         bound.name = dataset.name

@@ -22,7 +22,7 @@ extension PinsetState {
 
     /// Separates the options of a write to a draft from those that its shards are stored with.
     package func deferringOptions(_ options: UploadOptions, intent: AddIntent?) -> UploadOptions {
-        guard clusterVersion >= 4, let request = options.request else { return options }
+        guard rules.inheritsDatasetPolicy, let request = options.request else { return options }
         var deferred = DatasetPolicy()
         deferred.adopt(options, request, intent: intent, given: options)
         guard deferred != DatasetPolicy() else { return options }
@@ -38,7 +38,7 @@ extension PinsetState {
 
     /// The policy that a commit inherits, which may have been raised since its request arrived.
     package func policy(ofCommit options: UploadOptions, intent: AddIntent?) -> AllocationPolicy {
-        guard clusterVersion >= 4, intent?.setsRedundancy != true,
+        guard rules.inheritsDatasetPolicy, intent?.setsRedundancy != true,
             let dataset = dataset(writtenWith: options), let current = redundancy(of: dataset),
             minimumStrength(current) > minimumStrength(options.policy.redundancy)
         else { return options.policy }
@@ -56,7 +56,7 @@ extension PinsetState {
         // The record on disk of the version that was the newest no longer needs the dataset.
         noteChange(of: changed.id)
         var dataset = changed
-        if clusterVersion >= 4, let old = previous.flatMap(redundancy),
+        if rules.inheritsDatasetPolicy, let old = previous.flatMap(redundancy),
             let new = dataset.policy.redundancy, minimumStrength(new) > minimumStrength(old)
         {
             dataset.isRaised = true
@@ -72,7 +72,7 @@ extension PinsetState {
 
     /// Must follow every change to the policy of a dataset or of one of its versions.
     mutating func updateDraftPolicies(of id: DatasetID) {
-        guard clusterVersion >= 4 else { return }
+        guard rules.inheritsDatasetPolicy else { return }
         for draft in drafts(of: id) where withDatasetPolicy(draft) != draft { save(draft) }
     }
 
@@ -88,7 +88,7 @@ extension PinsetState {
 
     /// A draft whose writes have the policy that its dataset requires.
     func withDatasetPolicy(_ original: Draft) -> Draft {
-        guard clusterVersion >= 4, let dataset = dataset(original.id.dataset) else {
+        guard rules.inheritsDatasetPolicy, let dataset = dataset(original.id.dataset) else {
             return original
         }
         // A table must be as durable as every version that it describes.

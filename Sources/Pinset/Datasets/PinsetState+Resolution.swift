@@ -22,8 +22,6 @@ package enum ReferenceError: Error, Equatable, Sendable {
     case unknownVersion(name: String, VersionSelector)
     /// Owner IDs or `PinsetState.noOwner`, ascending. None of them is the caller.
     case severalOwners(name: String, owners: [String])
-    /// Numbers and tags need cluster version 3.
-    case needsVersion3(name: String)
 }
 
 /// The one place that turns `CID`, `NAME`, `NAME@7`, `NAME@TAG` and `NAME@latest`, each with an
@@ -101,12 +99,6 @@ extension PinsetState {
         guard reading.owners.count == 1, let owner = reading.owners.first else {
             throw .severalOwners(name: name, owners: Self.sortedIDs(reading.owners))
         }
-        guard hasClaims else {
-            guard selector == .latest else { throw .needsVersion3(name: name) }
-            let pins = unclaimedVersions(named: name, in: scope)
-            guard let pin = pins.first(where: { $0.owner == owner }) else { throw .unknown }
-            return Resolution(root: pin.root, name: name, owner: owner, path: reading.path)
-        }
         guard let dataset = dataset(named: name, owner: owner),
             let claim = version(selector, of: dataset.id, in: scope)
         else { throw .unknownVersion(name: name, selector) }
@@ -164,10 +156,7 @@ extension PinsetState {
     private func owners(
         ofName name: String, for token: TokenRecord?, in scope: VersionScope
     ) -> [String?] {
-        guard hasClaims else {
-            return Array(Set(unclaimedVersions(named: name, in: scope).map(\.owner)))
-        }
-        return datasets(named: name).filter {
+        datasets(named: name).filter {
             let count = versionCount(of: $0.id)
             return count.live > 0 || count.removed > 0 && scope != .pinned
                 || $0.owner == token?.owner

@@ -17,7 +17,7 @@ extension PinsetState {
     }
 
     mutating func noteDiscard(of draft: Draft) {
-        guard clusterVersion >= 6, draft.id.name == DraftID.objects,
+        guard rules.notesReversions, draft.id.name == DraftID.objects,
             version(.latest, of: draft.id.dataset) != nil, var dataset = dataset(draft.id.dataset),
             let sequence = draft.writes.last?.sequence
         else { return }
@@ -27,7 +27,7 @@ extension PinsetState {
 
     /// - Parameter changed: Claims as they were before a removal, a restoration or a move.
     mutating func noteNewestVersion(of id: DatasetID, afterChanging changed: [Claim]) {
-        guard clusterVersion >= 6, var dataset = dataset(id) else { return }
+        guard rules.notesReversions, var dataset = dataset(id) else { return }
         let own = changed.filter { $0.version?.dataset == id }
         let current = version(.latest, of: id)
         let candidates = own.filter(\.isLive) + newestVersion(of: id, besides: own)

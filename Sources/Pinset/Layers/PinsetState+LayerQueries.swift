@@ -105,7 +105,7 @@ extension PinsetState {
     ///
     /// The layers must be worth sharing, and may hold nothing that is foreign to the dataset.
     package func mayShareLayers(of id: UploadID, with options: UploadOptions) -> Bool {
-        guard hasClaims, let pin = savedPin(using: id)?.record,
+        guard rules.hasClaims, let pin = savedPin(using: id)?.record,
             let layout = pin.layouts.first(where: { $0.upload == id }),
             layout.blockCount > Self.smallLayout.blockCount
                 || layout.shardCount > Self.smallLayout.shardCount

@@ -23,7 +23,7 @@ extension UploadOptions {
 extension PinsetState {
     /// A read keeps only the shards, so it does not prevent their replacement.
     func uploadUnlessRead(_ id: UploadID) -> UploadRecord? {
-        uploads[id].flatMap { clusterVersion >= 5 && $0.options.isForReading ? nil : $0 }
+        uploads[id].flatMap { rules.replacesLayersInUse && $0.options.isForReading ? nil : $0 }
     }
 
     /// The open uploads that are one of these layers or hold one, ascending.

@@ -29,7 +29,7 @@ extension PinsetState {
     func resultingPin(_ id: UploadID, _ commit: UploadCommit) throws(Refusal) -> RootRecord {
         var pin = try rootRecord(id, commit)
         let previous = roots[commit.root]
-        if clusterVersion >= 2 {
+        if rules.mergesPins {
             pin.addedIndex = appliedIndex
             if let previous { pin = try merging(pin, into: previous, intent: commit.intent) }
         } else if let previous {
@@ -45,32 +45,6 @@ extension PinsetState {
         end(id, .committed(root: commit.root, at: logTime))
         store(pin)
         if !pin.uploads.contains(id) { _ = releaseManifest(id) }
-    }
-
-    /// What a pin would lose if an upload replaced it under the version 1 rules, although a merge
-    /// would keep it. Empty for a commit that the state refuses anyway.
-    package func lossesWithoutMerge(_ id: UploadID, _ commit: UploadCommit) -> [String] {
-        guard let pin = roots[commit.root], let added = try? rootRecord(id, commit) else {
-            return []
-        }
-        // Only accumulated metadata makes a merge fail.
-        guard let merged = try? merging(added, into: pin, intent: commit.intent) else {
-            return ["metadata"]
-        }
-        let (kept, new) = (merged.options, added.options)
-        let replication = new.policy.redundancy
-        let losses: KeyValuePairs = [
-            "owner": merged.owner != added.owner,
-            "name": kept.name != new.name,
-            "metadata": kept.metadata.entries.contains {
-                $0.key != PinMetadata.ownerKey && new.metadata[$0.key] != $0.value
-            },
-            "origins": kept.origins != new.origins,
-            "replicas": replication.stricter(than: kept.policy.redundancy) != replication,
-            "allocations": kept.policy.userAllocations != new.policy.userAllocations,
-            "blocks from an earlier CAR": !pin.layout.hasSameBlocks(as: added.layout),
-        ]
-        return losses.filter(\.value).map(\.key)
     }
 
     mutating func updateUnclaimedPin(

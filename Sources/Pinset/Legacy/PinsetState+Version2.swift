@@ -7,26 +7,10 @@ extension PinsetState {
     func hasSurplusInVersion2(_ file: ShardRecord) -> Bool {
         let holders = goodHolders(of: file)
         if holders.count > file.redundancy.targetStrength { return true }
-        guard clusterVersion >= 2, let allowed = peersAllowed(for: file),
+        guard rules.dropsDisallowedFiles, let allowed = peersAllowed(for: file),
             allowed.count >= max(1, file.replicationMin)
         else { return false }
         return allowed.isStrictSubset(of: holders)
-    }
-
-    /// How a commit would harm an existing pin before version 3, or `nil` if it would not.
-    package func harmInVersion2(_ id: UploadID, _ commit: UploadCommit) -> String? {
-        // A commit that the state refuses anyway does no harm.
-        guard let pin = roots[commit.root], let added = try? rootRecord(id, commit),
-            let merged = try? merging(added, into: pin, intent: commit.intent)
-        else { return nil }
-        if !layouts(of: pin, withBlocksOmittedBy: added.layout).isEmpty {
-            return "without losing the other blocks of its CAR"
-        }
-        let policy = merged.options.policy
-        if policy != pin.options.policy, (try? checkIsSatisfiable(policy)) == nil {
-            return "with more replicas or fragments than its allocations can hold"
-        }
-        return nil
     }
 
     mutating func unpinUnclaimed(_ root: CID) throws(Refusal) -> UnpinnedRoots {

@@ -67,7 +67,7 @@ extension PinsetState {
     /// failed disk is a repair, which may use all of it. Commits of edits depend on the targets of
     /// repair, so the rule begins with a cluster version.
     func yieldsToUploads(_ holder: PeerRecord) -> Bool {
-        clusterVersion >= 5 && holder.isDraining
+        rules.drainsYieldToUploads && holder.isDraining
             && (holder.isUp || peers[holder.owner]?.isUp == false)
     }
 

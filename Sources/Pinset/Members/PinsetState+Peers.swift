@@ -85,7 +85,7 @@ extension PinsetState {
             copyCount += record.copyCount
             reservedByteCount.addClamping(record.reservedByteCount)
         }
-        let isFree = enforcesGuard && !acceptingWeaker ? areDrained(ids) : areSpare(ids)
+        let isFree = rules.enforcesGuard && !acceptingWeaker ? areDrained(ids) : areSpare(ids)
         // A reservation is a promise to an open upload: it ends or is moved by its coordinator.
         guard reservedByteCount == 0, copyCount == 0 || acceptingLoss || isFree else {
             throw .peerHoldsShards(peer, copies: copyCount, reservedByteCount: reservedByteCount)

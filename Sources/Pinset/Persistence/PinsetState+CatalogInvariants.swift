@@ -3,7 +3,7 @@ import Multiformats
 extension PinsetState {
     /// The invariants of claims, datasets and owners that do not hold.
     func catalogFindings() -> [String] {
-        guard hasClaims else {
+        guard rules.hasClaims else {
             // A recovery reserves IDs at any cluster version, so `lastID` proves nothing.
             let isEmpty = catalog.claims.isEmpty && catalog.datasets.isEmpty
             return isEmpty ? [] : ["claims exist before cluster version 3"]

@@ -17,16 +17,6 @@ extension PinsetState {
         modes = backup?.modes ?? []
     }
 
-    /// Commits the open, fully sealed uploads of a pin and stores the pin without merging. This is
-    /// for a state before cluster version 3.
-    ///
-    /// The root must not be pinned yet, so removed pins are installed first.
-    package mutating func install(_ pin: SavedPin) throws(Refusal) {
-        try commitLayouts(of: pin.record)
-        setPin(pin.record)
-        if let end = pin.removedUntil { _ = try removeRoot(pin.record.root, until: end) }
-    }
-
     /// Commits the open, fully sealed uploads of distinct roots, and stores them with their claims.
     ///
     /// - Parameters:
@@ -80,7 +70,7 @@ extension PinsetState {
 
     /// The owners that this state has, or would have after the activation of cluster version 3.
     package var ownersAtVersion3: [OwnerRecord] {
-        guard !hasClaims else { return allOwners }
+        guard !rules.hasClaims else { return allOwners }
         var migrated = PinsetState()
         (migrated.tokens, migrated.logTime) = (tokens, logTime)
         migrated.migrateToVersion3()

@@ -97,7 +97,8 @@ extension PinsetState {
             catalog.save(claim)
         }
         settle(due)
-        let unclaimed = hasClaims ? [] : Array(rootIndex.removalEnds.prefix { $0.time <= time })
+        let unclaimed =
+            rules.hasClaims ? [] : Array(rootIndex.removalEnds.prefix { $0.time <= time })
         for var removed in unclaimed.compactMap({ takeRemoved($0.key) }) {
             removed.end = time.renewedUndoEnd
             insertRemoved(removed)

@@ -69,7 +69,7 @@ extension PinsetState {
         try restoreHeader(header, requestEntries)
         try restoreManifests(entries)
         entries = [:]
-        shards = try shardRows.finish(expectingPackedRows: hasPackedRows)
+        shards = try shardRows.finish(expectingPackedRows: rules.hasPackedRows)
         try restoreDerived()
         forgetChanges()
     }
@@ -93,10 +93,10 @@ extension PinsetState {
         }
         catalog.loadedIndex = appliedIndex
         logTime = try fields.take("time")
-        let rules = try fields.takeCount("rules")
-        guard rules <= AllocationRules.newest else {
+        let placementRules = try fields.takeCount("rules")
+        guard placementRules <= AllocationRules.newest else {
             throw .newerVersion(
-                what: "placement rules", found: UInt64(rules),
+                what: "placement rules", found: UInt64(placementRules),
                 newest: UInt64(AllocationRules.newest))
         }
         lastGeneration = try fields.takeCount("generation")

@@ -5,27 +5,26 @@ import Multiformats
 /// From cluster version 4, a row is a `PackedShard`, and the numbers of holders are replicated too.
 /// Before it, each shard and each fragment has a row with named fields.
 extension PinsetState {
-    var hasPackedRows: Bool { clusterVersion >= 4 }
 
     var allShardRows: [CID] {
-        hasPackedRows ? shards.numbers.map { shards.description(of: $0).cid } : shards.keys
+        rules.hasPackedRows ? shards.numbers.map { shards.description(of: $0).cid } : shards.keys
     }
 
     /// A fragment stays among them, so that a row which it had before is deleted.
     var changedShardRows: [CID] {
-        guard hasPackedRows else { return dirty.shards }
+        guard rules.hasPackedRows else { return dirty.shards }
         let changed = Set(dirty.shards)
         let fragments = changed.filter { shards.number(ofShard: $0) == nil }
         return Array(changed.union(fragments.compactMap { shards[$0]?.fragmentOf?.shard }))
     }
 
     func shardRow(_ cid: CID) -> CBOR? {
-        guard hasPackedRows else { return shards[cid]?.rowValue }
+        guard rules.hasPackedRows else { return shards[cid]?.rowValue }
         return shards.number(ofShard: cid).map { .bytes(shards.packedShard($0).bytes) }
     }
 
     func holderRows(from first: Int) -> [Int] {
-        hasPackedRows ? Array(shards.holders.ids.indices.dropFirst(first)) : []
+        rules.hasPackedRows ? Array(shards.holders.ids.indices.dropFirst(first)) : []
     }
 
     func holderRow(_ number: Int) -> CBOR? { shards.holders.ids[number].wire }

@@ -45,7 +45,7 @@ package struct SequencedPin: Equatable, Sendable {
 
     package init(_ pin: SavedPin, in state: PinsetState) {
         self.pin = pin
-        let claims = state.hasClaims ? state.recordedClaims(on: pin.record.root) : nil
+        let claims = state.rules.hasClaims ? state.recordedClaims(on: pin.record.root) : nil
         self.pin.catalog = claims?.catalog
         sequence = state.appliedIndex
         time = state.logTime

@@ -16,7 +16,9 @@ package struct SequencedClaims: Equatable, Sendable {
 
     /// The content of a claim's own record; `nil` if the state has no such claim.
     package init?(_ id: UploadID, in state: PinsetState) {
-        guard state.clusterVersion >= 4, let claim = state.claim(recordedAs: id) else { return nil }
+        guard state.rules.separatesClaimRecords, let claim = state.claim(recordedAs: id) else {
+            return nil
+        }
         self.init([claim], in: state)
     }
 
@@ -91,7 +93,7 @@ extension PinsetState {
     /// - Parameter index: `nil` selects all.
     package func claimRecords(of root: CID, changedAfter index: LogIndex?) -> [UploadID] {
         let separate = separateClaims(on: root)
-        guard clusterVersion >= 4, let first = separate.first else { return [] }
+        guard rules.separatesClaimRecords, let first = separate.first else { return [] }
         guard let index, index >= catalog.loadedIndex, let crowd = catalog.crowdedRoots[root] else {
             return separate.map { $0.recordID(on: root) }
         }
@@ -101,7 +103,7 @@ extension PinsetState {
 
     /// The claims that a root's record holds, with the IDs of the others.
     func recordedClaims(on root: CID) -> SequencedClaims {
-        let others = clusterVersion >= 4 ? separateClaims(on: root) : []
+        let others = rules.separatesClaimRecords ? separateClaims(on: root) : []
         let own = (catalog.claimsOfRoot[root] ?? []).dropLast(others.count).compactMap(claim)
         var saved = SequencedClaims(own.sorted { $0.isNewer(than: $1) }, in: self)
         saved.catalog.otherClaims = Array(others)

@@ -35,7 +35,7 @@ package struct ShardFiles: Equatable, Sendable {
 extension PinsetState {
     /// For the last shards of a layer or a flat layout; empty before cluster version 4.
     package func lastShardFiles(of id: UploadID) -> [ShardFiles] {
-        guard clusterVersion >= 4, let count = manifests[id]?.entries.count else { return [] }
+        guard rules.hasEpochs, let count = manifests[id]?.entries.count else { return [] }
         func intact(_ record: ShardRecord) -> [ShardFiles.File] {
             record.copies.filter(\.isGood).map {
                 ShardFiles.File(

@@ -108,7 +108,7 @@ package struct PinChange: Equatable, Sendable {
         options.origins = origins ?? current.origins
         options.policy = try policy(replacing: current.policy, in: state)
         options.metadata = try mergedMetadata(
-            current.metadata, countsOwner: state.clusterVersion < 3)
+            current.metadata, countsOwner: !state.rules.hasClaims)
         switch expiry {
         case .never: options.expireAt = nil
         case .at(let time): options.expireAt = time

@@ -43,7 +43,7 @@ extension PinsetState {
         for user in Set(retiring.flatMap { uses(of: $0).map(\.upload) }).subtracting(replaced) {
             guard isUnused(user, after: plan) else { throw .compactionOutdated }
         }
-        if enforcesGuard {
+        if rules.enforcesGuard {
             let old = replaced.union(layers.flatMap { uploads[$0.upload]?.options.sources ?? [] })
             // A switch that retires no shard has only chosen among copies, by their `CopyRank`.
             let written =
@@ -77,7 +77,7 @@ extension PinsetState {
         guard let manifest = manifests[layer], manifest.owner != .releasing else { return true }
         guard manifest.owner == .base, !isBase(layer) else { return false }
         if manifest.stacks.isEmpty {
-            return clusterVersion >= 5 && openUploads(keeping: [layer]).isEmpty
+            return rules.replacesLayersInUse && openUploads(keeping: [layer]).isEmpty
         }
         return manifest.stacks.ids.allSatisfy { plan.layers(of: $0)?.contains(layer) == false }
     }
@@ -92,10 +92,10 @@ extension PinsetState {
         else { throw .compactionOutdated }
         guard item.shardCount >= 1 else { throw .badArgument("a compacted layout needs a shard") }
         // The root has these shards already, so a salvage need not wait for their repair.
-        let inherited = clusterVersion >= 7 ? Set(shardCIDs(ofUpload: old)) : []
+        let inherited = rules.salvagesLayouts ? Set(shardCIDs(ofUpload: old)) : []
         let content = try completeContent(
             item.upload, shardCount: item.shardCount, inheriting: inherited)
-        let hasCopies = clusterVersion >= 7 && content.blockCount > layout.blockCount
+        let hasCopies = rules.salvagesLayouts && content.blockCount > layout.blockCount
         try checkClusterDAG(of: item.upload, item.clusterDAG)
         layout.upload = item.upload
         layout.clusterDAG = item.clusterDAG
@@ -103,7 +103,7 @@ extension PinsetState {
         layout.blockCount = content.blockCount
         layout.payloadByteCount = content.payloadByteCount
         // The conversion of a layout that reuses nothing yields one without dead blocks.
-        if layout.liveByteCount != nil || clusterVersion < 4 || hasCopies {
+        if layout.liveByteCount != nil || !rules.compressesShards || hasCopies {
             layout.liveByteCount = min(item.liveByteCount, content.payloadByteCount)
         }
         return (old, layout)

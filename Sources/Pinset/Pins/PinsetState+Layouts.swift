@@ -34,7 +34,9 @@ extension PinsetState {
         var pin = settled(record, verified: verified)
         passGuard(releasing: record.layouts.filter { !pin.uploads.contains($0.upload) }, of: pin)
         // Charges depend on which layout is the current one.
-        if hasClaims, pin.layouts != record.layouts { pin.summarize(claims(summarizing: pin)) }
+        if rules.hasClaims, pin.layouts != record.layouts {
+            pin.summarize(claims(summarizing: pin))
+        }
         let previous = roots[pin.root]
         setPin(pin)
         let candidates = Set(record.uploads + (previous?.uploads ?? []))

@@ -24,14 +24,6 @@ extension PinsetState {
     ) -> [RootRecord] {
         let owners = owner.map(ownerIDs)
         let isSelected = selection(name: name, owners: owners, token: token)
-        guard hasClaims else {
-            let start = first.flatMap { roots[$0] }.flatMap { isSelected($0.options) ? $0 : nil }
-            let rest = unclaimedVersions(
-                named: name, owners: owners, after: start,
-                limit: token?.isRestricted == true ? .max : limit)
-            let found = (start.map { [$0] } ?? []) + rest.filter { isSelected($0.options) }
-            return Array(found.prefix(limit))
-        }
         func newest(on root: CID) -> Claim? {
             Claim.displayed(among: claims(on: root).filter { $0.isLive && isSelected($0.options) })
         }
@@ -64,10 +56,6 @@ extension PinsetState {
         -> [RemovedRoot]
     {
         let isSelected = selection(name: name, owners: owner.map(ownerIDs), token: token)
-        guard hasClaims else {
-            return removedRoots.values.filter { isSelected($0.record.options) }
-                .sorted { $0.record.isNewer(than: $1.record) }
-        }
         return removedClaims.filter { isSelected($0.options) }.compactMap { claim in
             guard let record = record(of: claim, withOwnPolicy: true), let end = claim.deadline
             else { return nil }

@@ -4,27 +4,28 @@ import ShardPlanner
 /// Visible roots and their ends.
 extension PinsetState {
     mutating func unpin(_ root: CID) throws(Refusal) -> Outcome {
-        .unpinned(try hasClaims ? deleteClaims(on: root) : unpinUnclaimed(root))
+        .unpinned(try rules.hasClaims ? deleteClaims(on: root) : unpinUnclaimed(root))
     }
 
     mutating func expirePins(at time: LogTime) -> Outcome {
-        .unpinned(hasClaims ? expireClaims(at: time) : expireUnclaimedPins(at: time))
+        .unpinned(rules.hasClaims ? expireClaims(at: time) : expireUnclaimedPins(at: time))
     }
 
     mutating func removeRoot(_ cid: CID, until end: LogTime) throws(Refusal) -> Outcome {
-        try hasClaims ? removeClaims(on: cid, until: end) : removeUnclaimedRoot(cid, until: end)
+        try rules.hasClaims
+            ? removeClaims(on: cid, until: end) : removeUnclaimedRoot(cid, until: end)
         return .done
     }
 
     mutating func restoreRoot(_ cid: CID) throws(Refusal) -> Outcome {
-        try hasClaims ? restoreClaims(on: cid) : restoreUnclaimedRoot(cid)
+        try rules.hasClaims ? restoreClaims(on: cid) : restoreUnclaimedRoot(cid)
         return .done
     }
 
     mutating func updatePin(
         _ cid: CID, _ change: PinChange, by caller: PinCaller
     ) throws(Refusal) -> Outcome {
-        guard hasClaims else { return try updateUnclaimedPin(cid, change, by: caller) }
+        guard rules.hasClaims else { return try updateUnclaimedPin(cid, change, by: caller) }
         try updateClaims(on: cid, change, by: caller)
         return .done
     }

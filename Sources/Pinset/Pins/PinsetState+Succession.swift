@@ -23,7 +23,7 @@ extension PinsetState {
 
     /// Layouts that would replace others once their shards have been read, by root.
     package var unverifiedLayouts: [UnverifiedLayout] {
-        guard clusterVersion >= 3 else { return [] }
+        guard rules.verifiesLayouts else { return [] }
         return rootIndex.withReplaceableLayouts.sorted().compactMap { cid in
             guard let pin = roots[cid] else { return nil }
             let unread = pin.retained.filter { isReplaceable($0, in: pin) }
@@ -42,15 +42,15 @@ extension PinsetState {
     /// A pin with a readable current layout, if it has one, and without the layouts that it replaces.
     func settled(_ record: RootRecord, verified: UploadID?) -> RootRecord {
         var pin = record
-        if clusterVersion >= 3, !pin.retained.isEmpty, leastStrength(of: pin.layout) == 0,
+        if rules.verifiesLayouts, !pin.retained.isEmpty, leastStrength(of: pin.layout) == 0,
             let index = pin.retained.firstIndex(where: { leastStrength(of: $0) > 0 })
         {
             (pin.layout, pin.retained[index]) = (record.retained[index], record.layout)
         }
-        if hasClaims { settleLayoutsOfOwners(&pin) }
+        if rules.hasClaims { settleLayoutsOfOwners(&pin) }
         pin.retained = pin.retained.filter { layout in
             guard isReplaceable(layout, in: pin) else { return true }
-            return clusterVersion >= 3 && pin.upload != verified
+            return rules.verifiesLayouts && pin.upload != verified
                 && !shardsToVerify(of: pin.layout, replacing: layout).isEmpty
         }
         return pin

@@ -4,9 +4,6 @@ import ShardPlanner
 /// Orders and counters over the pinned and restorable roots. Derived from them, never saved.
 struct RootIndex: Sendable {
     private(set) var all = SortedSet<CID>()
-    /// These two serve cluster versions 1 and 2. `byName` omits unnamed roots.
-    private(set) var byName: [String: SortedSet<VersionKey>] = [:]
-    private(set) var byOwner: [String: SortedSet<VersionKey>] = [:]
     private(set) var byTime = SortedSet<PinTimeKey>()
     private(set) var byOwnerAndTime: [String: SortedSet<PinTimeKey>] = [:]
     private(set) var expiries = SortedSet<Deadline<CID>>()
@@ -20,11 +17,6 @@ struct RootIndex: Sendable {
 
     mutating func insert(_ pin: RootRecord) {
         all.insert(pin.root)
-        if pin.summary == nil {
-            let (key, name) = (VersionKey(pin), pin.options.name)
-            if !name.isEmpty { byName[name, default: SortedSet()].insert(key) }
-            byOwner[pin.owner ?? PinsetState.noOwner, default: SortedSet()].insert(key)
-        }
         byTime.insert(PinTimeKey(pin))
         for owner in pin.owners {
             byOwnerAndTime[owner, default: SortedSet()].insert(PinTimeKey(pin))
@@ -40,8 +32,6 @@ struct RootIndex: Sendable {
 
     mutating func remove(_ pin: RootRecord) {
         all.remove(pin.root)
-        byName.remove(VersionKey(pin), under: pin.options.name)
-        byOwner.remove(VersionKey(pin), under: pin.owner ?? PinsetState.noOwner)
         byTime.remove(PinTimeKey(pin))
         for owner in pin.owners { byOwnerAndTime.remove(PinTimeKey(pin), under: owner) }
         if let time = pin.options.expireAt { expiries.remove(Deadline(time: time, key: pin.root)) }
@@ -77,6 +67,13 @@ struct Deadline<Key: Comparable & Sendable>: Comparable, Sendable {
 
     static func < (left: Self, right: Self) -> Bool {
         (left.time, left.key) < (right.time, right.key)
+    }
+}
+
+extension RootRecord {
+    /// Orders versions by their latest add. Version 1 recorded only its time, not its log index.
+    package func isNewer(than other: RootRecord) -> Bool {
+        VersionKey(self) < VersionKey(other)
     }
 }
 

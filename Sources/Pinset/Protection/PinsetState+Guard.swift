@@ -3,10 +3,7 @@ import ShardPlanner
 
 /// Applies `ReleaseGuard` to the files of one shard, and to shards that replace others.
 extension PinsetState {
-    package var ranking: Ranking { clusterVersion >= 9 ? .tolerance : .crowding }
-
-    /// Whether commands are refused for the guard. Before that, only proposers consult it.
-    var enforcesGuard: Bool { clusterVersion >= 9 }
+    package var ranking: Ranking { rules.enforcesGuard ? .tolerance : .crowding }
 
     /// Whether the guard also covers the merges of drafts, and each shard of a replaced layout.
     var guardsFiles: Bool { clusterVersion >= 10 }

@@ -32,7 +32,7 @@ struct ReleaseLedger: Sendable {
 extension PinsetState {
     /// What the last command has released without the guard. Any entry is a bug in that command.
     package var unguardedReleases: [String] {
-        guard enforcesGuard, !releases.isExempt else { return [] }
+        guard rules.enforcesGuard, !releases.isExempt else { return [] }
         return releases.released.compactMap { subject, whole in
             guard !releases.cleared.contains(subject), whole.map(exists) ?? true else { return nil }
             switch subject {

@@ -90,10 +90,10 @@ extension PinsetState {
 
     /// Call it before a draft is replaced.
     mutating func noteEndedWrites(replacedBy draft: Draft) {
-        guard clusterVersion >= 4, let previous = self.draft(draft.id) else { return }
+        guard rules.hasEpochs, let previous = self.draft(draft.id) else { return }
         let start = draft.writes.first?.firstSequence ?? .max
         guard let last = previous.writes.prefix(while: { $0.sequence < start }).last else { return }
-        let isCopy = clusterVersion >= 5 && catalog.changePosition == nil
+        let isCopy = rules.recordsChangePositions && catalog.changePosition == nil
         let end = isCopy ? LogIndex(rawValue: UInt64(last.sequence)) : appliedIndex
         draftEnds[draft.id.dataset] = max(end, draftEnds[draft.id.dataset] ?? end)
         dirty.draftEnds.append(draft.id.dataset)
@@ -101,7 +101,7 @@ extension PinsetState {
 
     /// Call it before the changed rows are drained.
     mutating func noteChangedFacts() {
-        guard clusterVersion >= 4 else { return }
+        guard rules.hasEpochs else { return }
         for id in catalog.dirtyDatasets where dataset(id) == nil && draftEnds[id] != nil {
             draftEnds[id] = nil
             dirty.draftEnds.append(id)

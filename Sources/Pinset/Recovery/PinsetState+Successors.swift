@@ -9,7 +9,7 @@ extension PinsetState {
         _ = try existingMember(successor)
         if peers[former] != nil { try passDisks(of: former, to: successor) }
         // The allocations still name the same server.
-        if clusterVersion >= 5 { catalog.changePosition = nil }
+        if rules.recordsChangePositions { catalog.changePosition = nil }
         reassignAllocations { $0 == former ? successor : $0 }
     }
 

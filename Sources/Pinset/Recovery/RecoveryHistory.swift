@@ -97,7 +97,7 @@ extension PinsetState {
         recoveries.undecided += zip([knownID] + decided, decided + [catalog.lastID + 1])
             .filter { $0 + 1 < $1 }.map { $0 + 1...$1 - 1 }
         for (id, end) in ends where dataset(id) != nil { draftEnds[id] = end }
-        (recoveries.coverage, recoveries.isRenewed) = (coverage, clusterVersion >= 4)
+        (recoveries.coverage, recoveries.isRenewed) = (coverage, rules.hasEpochs)
         (appliedIndex, dirty.header, dirty.recoveries) = (start, true, true)
     }
 }

@@ -79,7 +79,7 @@ extension PinsetState {
     {
         guard let shard = shards[cid], shard.isConverting else { return .done }
         guard retirement(of: shard)?.step == .retire(keeping: scheme),
-            enforcesGuard
+            rules.enforcesGuard
                 ? passGuard(shard, without: { $0.scheme != shard.redundancy.scheme })
                 : !awaitsSpreadInVersion4(shard)
         else {

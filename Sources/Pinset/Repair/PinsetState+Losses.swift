@@ -10,7 +10,7 @@ extension PinsetState {
     /// - Parameter generations: The generation of each file, by shard.
     package func commands(markingDamaged generations: [CID: Int], on holder: PeerID) -> [Command] {
         let files = generations.sorted { $0.key < $1.key }
-        guard clusterVersion >= 4, files.count > 1 else {
+        guard files.count > 1 else {
             return files.map { .markDamaged(holder, shard: $0.key, generation: $0.value) }
         }
         return stride(from: 0, to: files.count, by: Self.lossBatchCount).map { start in

@@ -29,7 +29,7 @@ extension PinsetState {
     {
         let (demands, scheme) = (demands(on: file), file.fragmentOf?.scheme)
         // Shares describe one file for each fragment or replica, on one set of allowed holders.
-        guard clusterVersion >= 8, demands.count == 1, !file.redundancy.isEverywhere,
+        guard rules.placesByShares, demands.count == 1, !file.redundancy.isEverywhere,
             rule.files.allSatisfy({ demands[0].allows($0.site) }),
             scheme == nil || Set(rule.files.map(\.number)).count == rule.files.count
         else { return rule.targets(for: file.fileNumber, among: eligible) }
@@ -99,7 +99,8 @@ extension PinsetState {
                     hasOtherFiles = true
                     continue
                 }
-                let isReplaced = clusterVersion >= 8 && copy.peer == source ?? record.replacedHolder
+                let isReplaced =
+                    rules.placesByShares && copy.peer == source ?? record.replacedHolder
                 files.append(
                     PlacementRule.File(
                         holder.site, number: record.fileNumber, isReplaced: isReplaced))
@@ -109,7 +110,7 @@ extension PinsetState {
         let needsListed = hasOtherFiles && coding != nil && spread.topology.hasZones
         return PlacementRule(
             files: files, scheme: coding?.scheme, demands: demands(on: shard),
-            members: spread.topology, ranking: ranking, exchangesFragments: clusterVersion >= 8,
+            members: spread.topology, ranking: ranking, exchangesFragments: rules.placesByShares,
             listedTolerance: needsListed ? ListedFiles(of: shard, in: self).tolerance(.listed) : nil
         )
     }

@@ -23,9 +23,10 @@ extension PinsetState {
 
     /// Whether the state accepts `dropSurplus`.
     func acceptsDrop(of file: ShardRecord, on holder: PeerID) -> Bool {
-        guard clusterVersion >= 3 else { return hasSurplusInVersion2(file) }
-        return (enforcesGuard ? surplusHolders(of: file) : unneededHolders(of: file)).contains(
-            holder)
+        guard rules.hasPlacementRule else { return hasSurplusInVersion2(file) }
+        return (rules.enforcesGuard ? surplusHolders(of: file) : unneededHolders(of: file))
+            .contains(
+                holder)
     }
 
     /// The peers of which any one can drop its copy of a file.
@@ -37,7 +38,9 @@ extension PinsetState {
             keepsProtection(shard) { $0.isCopy(of: file, on: holder) }
         }
         let released = unneeded.filter(canRelease)
-        guard released.isEmpty, enforcesGuard, file.replacedHolder != nil else { return released }
+        guard released.isEmpty, rules.enforcesGuard, file.replacedHolder != nil else {
+            return released
+        }
         // The guard refuses a move that a rebalance has copied, so the new copy is dropped instead.
         let others = goodHolders(of: file).filter { !file.recentHolders.contains($0) }
         guard others.count >= file.redundancy.targetStrength else { return [] }
@@ -71,7 +74,7 @@ extension PinsetState {
 
     /// The holders that the placement rule can do without. It counts only reliable holders.
     private func unneededHolders(of file: ShardRecord) -> [PeerID] {
-        guard file.copies.count > 1, clusterVersion >= 3 || hasSurplusInVersion2(file) else {
+        guard file.copies.count > 1, rules.hasPlacementRule || hasSurplusInVersion2(file) else {
             return []
         }
         return unneededHolders(

@@ -43,33 +43,6 @@ package struct RepairRequest: Equatable, Sendable {
 }
 
 extension PinsetState {
-    /// The commands that start a repair in the active cluster version. The last outcome is
-    /// `.reserved`. Empty if the shard no longer exists.
-    package func commands(beginning request: RepairRequest, as id: UploadID) -> [Command] {
-        guard let shard = shards[request.shard] else { return [] }
-        var request = request
-        if clusterVersion < 3 { request.cause = nil }
-        if clusterVersion >= 2 { return [.beginRepair(id, request)] }
-        return [
-            .openUpload(id, request.options(for: shard)),
-            .reserveShard(id, number: 0, byteCount: shard.description.fileByteCount),
-        ]
-    }
-
-    /// The commands that complete a repair in the version that started it. The first outcome is
-    /// `.sealed`.
-    package func commands(
-        finishingRepair id: UploadID, of shard: ShardDescription, receipts: [Receipt]
-    ) -> [Command] {
-        if case .repair = uploads[id]?.options.purpose {
-            return [.finishRepair(id, receipts: receipts)]
-        }
-        return [
-            .sealShard(id, number: 0, shard, receipts: receipts),
-            .abortUpload(id, reason: UploadRecord.copyIsMade),
-        ]
-    }
-
     mutating func beginRepair(_ id: UploadID, _ request: RepairRequest) throws(Refusal) -> Outcome {
         guard !knows(id) else { throw .uploadExists(id) }
         guard !request.targets.isEmpty else { throw .badArgument("a repair needs a target peer") }
@@ -108,7 +81,7 @@ extension PinsetState {
         let limit = max(shard.redundancy.targetStrength, options.policy.replicationMax)
         let kept = replicasToKeep(receipts, of: shard, upTo: limit).kept
         let surplus = accept(receipts, of: cid, keeping: kept, decision: reservation.decision)
-        if clusterVersion >= 3, !kept.isEmpty, let position = shard.fragmentOf {
+        if rules.hasClaims, !kept.isEmpty, let position = shard.fragmentOf {
             updateShard(position.shard) { $0.decision = reservation.decision }
         }
         completeRepair(id)

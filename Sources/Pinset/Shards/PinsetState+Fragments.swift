@@ -52,7 +52,7 @@ extension PinsetState {
         addCoding(coding, of: coded, decision: reservation.decision)
         // Mixing two placements could put two fragments on one host, so the more complete one wins.
         // On a tie the new one wins, because its files have just been verified.
-        let replacing = coded.receipts.count >= held + (clusterVersion >= 3 ? 0 : 1)
+        let replacing = coded.receipts.count >= held + (rules.hasPlacementRule ? 0 : 1)
         let accepted = replacing ? receiptsToAccept(of: coded, as: reservation) : []
         let surplus = accept(coded, as: reservation, keeping: accepted)
         if options.purpose == .repair(cid) {
@@ -89,7 +89,7 @@ extension PinsetState {
     private mutating func receiptsToAccept(of coded: CodedShard, as reservation: Reservation)
         -> [Receipt]
     {
-        guard enforcesGuard, let shard = shards[coded.shard.cid],
+        guard rules.enforcesGuard, let shard = shards[coded.shard.cid],
             let scheme = shards[coded.fragments[0].cid]?.fragmentOf?.scheme
         else { return coded.receipts }
         let before = ListedFiles(of: shard, in: self)

@@ -27,7 +27,7 @@ extension PinsetState {
             $1.redundancy.stricter(than: $0)
         }
         let strictest = narrowing(withCode(combined, of: policies), for: policies)
-        if clusterVersion >= 3, let count = strictest.scheme?.fragmentCount,
+        if rules.hasPlacementRule, let count = strictest.scheme?.fragmentCount,
             !allocations(of: policies, holdFragments: count)
         {
             return strictest.asReplicas
@@ -114,7 +114,7 @@ extension PinsetState {
             cancelReservation(id, number)
         }
         if isReferenced(id) {
-            if hasClaims, let root = manifests[id]?.root { manifests[id]?.indexRoot = root }
+            if rules.hasClaims, let root = manifests[id]?.root { manifests[id]?.indexRoot = root }
             detach(id, as: .base)
             return (0, 0)
         }

@@ -17,7 +17,7 @@ extension PinsetState {
 
         let wanted = asked.stricter(than: former?.redundancy ?? asked)
         // The new files are verified and the existing ones are not, so repair chooses the surplus.
-        let limit = clusterVersion >= 3 ? Int.max : wanted.targetStrength
+        let limit = rules.hasPlacementRule ? Int.max : wanted.targetStrength
         let (kept, total) = replicasToKeep(receipts, of: former, upTo: limit)
         let required = asked.asReplicas.requiredFileCount(allocated: reservation.peers.count)
         guard total >= required else { throw .tooFewReceipts(found: total, required: required) }
@@ -90,7 +90,7 @@ extension PinsetState {
         let byteCount = confirmed.reduce(0) { $0 + $1.fileByteCount }
         updatePeer(peer) { $0.droppingByteCount -= byteCount }
         let isForgotten = canForget(record, before: oldestOpenIndex)
-        if clusterVersion >= 4 { record.logIndex = appliedIndex }
+        if rules.forgetsOldDrops { record.logIndex = appliedIndex }
         drops[peer]?[shard] = isForgotten ? nil : record
         noteDropChange(of: shard, on: peer)
         return .done
@@ -152,7 +152,7 @@ extension PinsetState {
             let shard = shards[cid]
         else { return .done }
         guard acceptsDrop(of: shard, on: peer),
-            !enforcesGuard
+            !rules.enforcesGuard
                 || passGuard(self.shard(of: shard), without: { $0.isCopy(of: shard, on: peer) })
         else {
             throw .badArgument("shard \(cid) needs all the copies that it has")
@@ -245,7 +245,7 @@ extension PinsetState {
     /// earlier. From cluster version 4 on, the drop is forgotten once that command is too old.
     private func canForget(_ record: DropRecord, before oldestOpen: LogIndex?) -> Bool {
         guard record.pending.isEmpty else { return false }
-        if clusterVersion >= 4, record.logIndex < requests.forgottenThrough { return true }
+        if rules.forgetsOldDrops, record.logIndex < requests.forgottenThrough { return true }
         return oldestOpen.map { record.logIndex < $0 } ?? true
     }
 
@@ -278,7 +278,7 @@ extension PinsetState {
     ) throws(Refusal) {
         guard shard.blockCount >= 1, shard.payloadByteCount >= 0,
             (0..<max(0, shard.fileByteCount)).contains(shard.storedByteCount),
-            clusterVersion >= 4 || !shard.isCompressed,
+            rules.compressesShards || !shard.isCompressed,
             shard.depth == 1 || shard.depth == 2
         else {
             throw .badArgument(

@@ -6,7 +6,7 @@ import ShardPlanner
 extension PinsetState {
     /// Removes data fragments from the strictest code of some policies until it suits all of them.
     func narrowing(_ strictest: Redundancy, for policies: [AllocationPolicy]) -> Redundancy {
-        guard clusterVersion >= 4, let count = strictest.scheme?.dataCount else { return strictest }
+        guard rules.keepsSpread, let count = strictest.scheme?.dataCount else { return strictest }
         // More data fragments with no more parity are never stronger.
         return Set(policies.filter { $0.erasure?.dataCount ?? 1 < count }).reduce(strictest) {
             spread.restricted(to: $1.userAllocations).narrowing($0, toReach: $1.redundancy)
@@ -16,7 +16,7 @@ extension PinsetState {
     /// Must follow every change to the holders, their labels or their drains.
     mutating func updateSpread() {
         let sites = holders.filter { !$0.isDraining }.map(\.site)
-        let countsPeers = clusterVersion >= 5
+        let countsPeers = rules.spreadsOverServers
         guard
             sites != spread.sites || failureDomain != spread.failureDomain
                 || countsPeers != spread.countsPeers || ranking != spread.ranking
@@ -28,14 +28,14 @@ extension PinsetState {
 
     /// Chooses the form of the shards whose users have different codes.
     mutating func updateSharedShards() {
-        guard clusterVersion >= 4 else { return }
+        guard rules.keepsSpread else { return }
         if !ungrouped.isEmpty { regroup() }
         let shared = placements.groups { $0.kind == .data }.filter { group in
             let policies = group.uses.keys.lazy.flatMap { [manifests] in
                 manifests[$0]?.policies ?? []
             }
             return Set(policies.map(\.erasure)).count > 1
-                || clusterVersion >= 5 && Set(policies.map(\.isEverywhere)).count > 1
+                || rules.spreadsOverServers && Set(policies.map(\.isEverywhere)).count > 1
         }
         for cid in shared.flatMap(cids(in:)).sorted() {
             updateRedundancy(of: cid)
@@ -52,7 +52,7 @@ extension PinsetState {
 
     /// The condition that the state enforces before it has the guard.
     func awaitsSpreadInVersion4(_ shard: ShardRecord) -> Bool {
-        guard clusterVersion >= 4, !enforcesGuard else { return false }
+        guard rules.keepsSpread, !rules.enforcesGuard else { return false }
         let forms = Array(zip([nil] + shard.codings.map(\.scheme), rules(for: shard, offline: [])))
         guard let new = forms.first(where: { $0.0 == shard.redundancy.scheme })?.1 else {
             return false
@@ -64,8 +64,8 @@ extension PinsetState {
     /// Whether a root's current layout survives as many host and zone failures as another of its
     /// layouts, or else as many as its claims ask for.
     func isSpread(_ pin: RootRecord, asWellAs other: ShardLayout) -> Bool {
-        if enforcesGuard { return keepsProtection(of: pin, without: other) }
-        guard clusterVersion >= 4 else { return true }
+        if rules.enforcesGuard { return keepsProtection(of: pin, without: other) }
+        guard rules.keepsSpread else { return true }
         func least(_ layout: ShardLayout) -> (hosts: Int, zones: Int) {
             samples(ofUpload: layout.upload).map { domainStrength(of: $0.shard, offline: []) }
                 .reduce((.max, .max)) { (min($0.0, $1.hosts), min($0.1, $1.zones)) }

@@ -28,7 +28,7 @@ extension PinsetState {
             !commits.contains(where: { uploads[$0.upload]?.options.request?.commitsDraft == true })
         else { throw .badArgument("the roots of a joint commit are flat") }
         let names = commits.compactMap { uploads[$0.upload]?.options.name }.filter { !$0.isEmpty }
-        if hasClaims, let name = names.first, Set(names).count < names.count {
+        if rules.hasClaims, let name = names.first, Set(names).count < names.count {
             throw .catalog(.nameTaken(name))
         }
         // Uploads that end in one command end in the order of their IDs, as after a restart.

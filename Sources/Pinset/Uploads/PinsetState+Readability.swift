@@ -95,7 +95,7 @@ extension PinsetState {
     /// client's content, and so are the parts of a multipart upload for the write that joins them.
     private func passesOnStoredShards(_ options: UploadOptions) -> Bool {
         // Earlier cluster versions do not mark edits.
-        guard clusterVersion >= 4 else { return true }
+        guard rules.marksEdits else { return true }
         guard let request = options.request else { return false }
         if request.commitsDraft || request.conflictCount != nil { return true }
         let joinsParts = options.sources.contains { stacks[$0]?.draft?.isInternal == true }

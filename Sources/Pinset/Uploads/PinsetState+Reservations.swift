@@ -55,7 +55,7 @@ extension PinsetState {
             let isInPlace =
                 reservation.fragmentNumbers.isEmpty
                 && full.contains { $0.0 == uploads[id]?.options.coordinator }
-            guard clusterVersion >= 8, !isInPlace else {
+            guard rules.movesGrowingShards, !isInPlace else {
                 throw .noSpaceToExtend(peer, neededByteCount: growth, freeByteCount: free)
             }
             return try reallocateShard(
@@ -135,7 +135,7 @@ extension PinsetState {
             policy: policy, keeping: request.keeping, excluding: request.excluding,
             chosen: decision.chosen, counts: decision.counts, inputDigest: decision.inputDigest,
             rulesVersion: decision.rulesVersion)
-        if clusterVersion >= 3, uploads[request.upload]?.options.purpose == .compaction {
+        if rules.hasClaims, uploads[request.upload]?.options.purpose == .compaction {
             kept.cause = PlacementCause(.compaction)
         }
         var reservation = Reservation(
@@ -158,7 +158,7 @@ extension PinsetState {
             return (try allocateShard(request), request.policy)
         } catch {
             let form = request.policy.redundancy.forShard(fileByteCount: request.shardByteCount)
-            guard clusterVersion >= 4, form != request.policy.redundancy,
+            guard rules.replicatesSmallShards, form != request.policy.redundancy,
                 uploads[request.upload] != nil
             else { throw Refusal(error) }
             var reduced = request

@@ -71,7 +71,7 @@ extension PinsetState {
         // The layouts of one compaction share its new shards, which are in no base.
         let layers = options.purpose == .compaction ? nil : Set(upload.heldLayers)
         var replaced = options.purpose == .compaction ? Set(options.sources) : []
-        if options.purpose == .compaction, clusterVersion >= 7, let base = options.base {
+        if options.purpose == .compaction, rules.salvagesLayouts, let base = options.base {
             replaced.insert(base)
         }
         for cid in cids { try checkReuse(of: cid, from: layers, replacing: replaced, by: id) }

@@ -4,7 +4,7 @@ import ShardPlanner
 extension PinsetState {
     /// The bytes that a peer may store beyond its capacity.
     package func reserveByteCount(of member: PeerRecord) -> Int {
-        clusterVersion >= 4 ? SpaceReserve.byteCount(forCapacity: member.capacityByteCount) : 0
+        rules.hasSpaceReserve ? SpaceReserve.byteCount(forCapacity: member.capacityByteCount) : 0
     }
 
     /// How many bytes a compaction or a merge should copy before it deletes the originals. Uploads
@@ -16,7 +16,7 @@ extension PinsetState {
     }
 
     func reserveAccess(of options: UploadOptions) -> SpaceReserve.Access {
-        guard clusterVersion >= 4 else { return .none }
+        guard rules.hasSpaceReserve else { return .none }
         switch options.purpose {
         // An index describes shards that are already stored, and compaction writes one too.
         case .compaction, .index: return .all

@@ -13,7 +13,7 @@ extension PinsetState {
         guard uploads[id] == nil, !isInUse(id) else { throw .uploadExists(id) }
         try checkMember(options.coordinator)
         // Indexes and compaction inherit a pin's allocations, which may name a removed peer.
-        if clusterVersion < 3 || options.purpose == .content {
+        if !rules.hasClaims || options.purpose == .content {
             for peer in options.policy.userAllocations { try checkMember(peer) }
         }
         if let limit = options.shardLimitByteCount, limit < 1 {
@@ -53,7 +53,7 @@ extension PinsetState {
 
     /// Commits uploads with distinct roots and names, or none if one is refused.
     mutating func commitAll(_ commits: [RootCommit]) throws(Refusal) {
-        guard hasClaims else {
+        guard rules.hasClaims else {
             var pins: [RootRecord] = []
             for item in commits { pins.append(try resultingPin(item.upload, item.commit)) }
             for (item, pin) in zip(commits, pins) {
@@ -145,7 +145,7 @@ extension PinsetState {
     }
 
     func isOutdatedInternal(_ id: UploadID) -> Bool {
-        guard hasClaims, let upload = uploads[id], upload.isInternal, let end = upload.endedAt
+        guard rules.hasClaims, let upload = uploads[id], upload.isInternal, let end = upload.endedAt
         else {
             return false
         }
@@ -175,7 +175,7 @@ extension PinsetState {
         openUploads.remove(id)
         // The uploads that one command ends are ordered by ID, as they are after a restart.
         let later = endedUploads.reversed().prefix {
-            clusterVersion >= 6 && uploads[$0]?.endedIndex == appliedIndex && $0 > id
+            rules.ordersEndedUploads && uploads[$0]?.endedIndex == appliedIndex && $0 > id
         }
         endedUploads.insert(id, at: endedUploads.count - later.count)
         dirty.uploads.append(id)
@@ -199,7 +199,7 @@ extension PinsetState {
     ) throws(Refusal) {
         let access = reserveAccess(of: options)
         var policy = options.policy
-        if clusterVersion >= 4 {
+        if rules.replicatesSmallShards {
             let form = policy.redundancy.forShard(fileByteCount: byteCount)
             policy = policy.with(form, on: policy.userAllocations)
         }

@@ -71,11 +71,7 @@ struct LateChanges: Sendable {
             let known = state.owner(saved.id) ?? state.owner(named: saved.name)
             return saved.quotaPosition ?? .beforeFirst > known?.quotaPosition ?? .beforeFirst
         }.map(LateChange.quota)
-        let commands =
-            state.clusterVersion >= 5
-            ? changes.map(CatalogCommand.takeIn)
-            : changes.flatMap { version4Commands(for: $0, in: state) }
-        return commands.map(Command.catalog)
+        return changes.map { .catalog(.takeIn($0)) }
     }
 
     private func repeating(_ merged: Claim, in known: Claim) -> Claim {
@@ -95,30 +91,6 @@ struct LateChanges: Sendable {
         claim.renewUndoWindow(elapsedAt: now)
         claim.applyProtection()
         return claim
-    }
-
-    /// Ordinary commands count as new changes, and leave a deleted version restorable.
-    private func version4Commands(for change: LateChange, in state: PinsetState) -> [CatalogCommand]
-    {
-        switch change {
-        case .claim(let new, let old):
-            let (tags, oldTags) = (new.version?.tags ?? [], old.version?.tags ?? [])
-            var commands = oldTags.filter { !tags.contains($0) }.compactMap { tag in
-                old.version.map { CatalogCommand.removeTag($0.dataset, tag) }
-            }
-            if new.isLive, !old.isLive { commands.append(.restoreClaims([old.id])) }
-            commands += tags.filter { !oldTags.contains($0) }.map { .addTag(old.id, $0) }
-            if let end = new.lockedUntil, end > old.lockedUntil ?? .zero {
-                commands.append(.lockClaims([old.id], until: end))
-            }
-            guard old.isLive, !new.isLive else { return commands }
-            return commands + [.removeClaims([old.id], until: now.renewedUndoEnd, keeping: [])]
-        case .endedWrites(let id, let sequences):
-            return sequences.count == state.draft(id)?.writes.count
-                ? [.discardDraft(id, ifSequence: sequences.last)] : []
-        case .deletedDataset(let id): return [.removeDataset(id, until: now.renewedUndoEnd)]
-        case .quota: return []
-        }
     }
 
     // MARK: Findings

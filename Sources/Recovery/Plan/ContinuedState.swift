@@ -40,7 +40,7 @@ struct ContinuedState {
         }
         let newest = facts.all.map(\.sequence).max() ?? .beforeFirst
         isOutdated = newest > applied
-        guard older.clusterVersion >= 4 || applied.epoch > 0 || !facts.isEmpty else { return }
+        guard older.rules.hasEpochs || applied.epoch > 0 || !facts.isEmpty else { return }
         var coverage = older.coverage
         coverage.extend(to: applied, complete: older.appliedIndex, with: missed?.spans ?? [])
         state.beginEpoch(

@@ -40,12 +40,13 @@ package struct MissedWrites {
                 recorded.contains($0) || survivor.hasCommittedLayer($0)
             }
         }
-        guard survivor.hasClaims, let last = usable.max(by: { $0.sequence < $1.sequence }) else {
+        guard survivor.rules.hasClaims, let last = usable.max(by: { $0.sequence < $1.sequence })
+        else {
             return nil
         }
         let recovery = PinRecovery(usable.sorted { $0.upload < $1.upload }, completing: survivor)
         let roots = recovery.pins.map(\.record)
-        let saved = recovery.catalog ?? SavedCatalog()
+        let saved = recovery.catalog
         let listed =
             roots.flatMap(\.layouts).flatMap(\.shardLists)
             + recovery.drafts.flatMap(\.writes).flatMap(\.layers)

@@ -8,29 +8,25 @@ import ShardStorage
 struct PinRecovery {
     /// The shard lists, by upload.
     private(set) var files: [UploadID: RootRecordFile] = [:]
-    /// `nil` unless a record or the backup is from cluster version 3.
-    private(set) var catalog: SavedCatalog?
+    private(set) var catalog = SavedCatalog()
     private(set) var drafts: [Draft] = []
     private(set) var conflicts: [RecoveryConflict] = []
     private var pinned: [CID: SavedPin] = [:]
-    private var removed: [SavedPin] = []
     private var usedUploads: Set<UploadID> = []
     private let present: Set<CID>
     /// Those that need no record, because the state that is being completed has them.
     private var storedLayers: Set<UploadID> = []
 
-    /// Without a catalog, removed roots come first.
-    var pins: [SavedPin] { removed + pinned.values.sorted { $0.record.root < $1.record.root } }
+    var pins: [SavedPin] { pinned.values.sorted { $0.record.root < $1.record.root } }
 
     /// - Parameters:
     ///   - all: Of several with one ID, the last is used.
     ///   - present: The shards on disk.
     ///   - merge: Replaces the records that have claims. Without facts, the newest record decides.
-    ///   - needsCatalog: The state has claims, whatever the version of the records.
     ///   - lastID: New claims and datasets get higher IDs.
     init(
         records all: [StoredRootRecord], backup: PinsetState?, peer: PeerID, present: Set<CID>,
-        merge: RecordMerge?, needsCatalog: Bool, lastID: Int, at time: LogTime
+        merge: RecordMerge?, lastID: Int, at time: LogTime
     ) throws {
         self.present = present
         for record in all where merge == nil || !record.file.shards.isEmpty {
@@ -41,7 +37,7 @@ struct PinRecovery {
             files[$0.file.upload]?.sequence == $0.file.sequence
         }
         .compactMap(\.file.sequenced)
-        if let backup, merge == nil || !backup.hasClaims {
+        if let backup, merge == nil || !backup.rules.hasClaims {
             sequenced += try adopt(backup, peer: peer)
         }
         sequenced.sort { $0.sequence > $1.sequence }
@@ -57,24 +53,12 @@ struct PinRecovery {
                 pin: record.file.initialPin(at: written), time: written,
                 request: record.file.options.request)
         }
-        if needsCatalog || merge != nil || backup?.hasClaims == true
-            || sequenced.contains(where: { $0.pin.catalog != nil })
-            || unsequenced.contains(where: { $0.request != nil })
-            || records.contains(where: { $0.file.layer != nil })
-        {
-            let sources = (merge?.sources ?? []) + sequenced.map { source(for: $0, backup: backup) }
-            addWithClaims(
-                sources + unsequenced, writes: merge == nil ? recordedWrites() : [], merge: merge,
-                backup: backup, lastID: lastID)
-            preferCompleteLayouts()
-            reportMissingLayers(of: sources.map(\.pin.record))
-        } else {
-            for saved in sequenced { add(saved.pin) }
-            for source in unsequenced where !usedUploads.contains(source.pin.record.upload) {
-                addUnsequenced(source.pin)
-            }
-            preferCompleteLayouts()
-        }
+        let sources = (merge?.sources ?? []) + sequenced.map { source(for: $0, backup: backup) }
+        addWithClaims(
+            sources + unsequenced, writes: merge == nil ? recordedWrites() : [], merge: merge,
+            backup: backup, lastID: lastID)
+        preferCompleteLayouts()
+        reportMissingLayers(of: sources.map(\.pin.record))
     }
 
     /// The roots and datasets that sequenced records describe, for a state that is older than they are.
@@ -264,14 +248,6 @@ struct PinRecovery {
         }
     }
 
-    /// Accepts a pin unless a newer one has superseded it.
-    private mutating func add(_ saved: SavedPin) {
-        guard saved.removedUntil != nil || pinned[saved.record.root] == nil,
-            let pin = takeLayouts(of: saved)
-        else { return }
-        if pin.removedUntil == nil { pinned[pin.record.root] = pin } else { removed.append(pin) }
-    }
-
     /// The pin with the layouts whose shards are known; `nil` without any, or if one is in use.
     private mutating func takeLayouts(of saved: SavedPin) -> SavedPin? {
         var pin = saved
@@ -283,16 +259,6 @@ struct PinRecovery {
         pin.record.retained = Array(layouts.dropFirst())
         usedUploads.formUnion(pin.record.uploads)
         return pin
-    }
-
-    /// Such a record precedes its commit, which may have failed, so it never weakens a pin.
-    private mutating func addUnsequenced(_ added: SavedPin) {
-        guard var pin = pinned[added.record.root] else { return add(added) }
-        pin.extendLifetime(to: added)
-        if !isComplete(pin.record.layout), isComplete(added.record.layout) {
-            pin.record.layout = added.record.layout
-        }
-        pinned[added.record.root] = pin
     }
 
     /// Replaces layouts that lack shards with a complete one of the same root. The newest record may
@@ -324,8 +290,8 @@ struct PinRecovery {
                 complete.dropFirst() + damaged.filter { !$0.hasOnlyReachableBlocks }
             return pin
         }
-        let (allPinned, allRemoved) = (pinned.mapValues(repaired), removed.map(repaired))
-        (pinned, removed) = (allPinned, allRemoved)
+        let all = pinned.mapValues(repaired)
+        pinned = all
     }
 
     private func hasShardList(_ id: UploadID) -> Bool {

@@ -28,7 +28,7 @@ struct RecordedHistory {
                 backup.catalogFacts(above: 0, limit: .max) + [
                     ClusterFact(backup).fact(at: backup.appliedIndex)
                 ])
-            let saved = try (backup.hasClaims ? backup.recordIDs : []).compactMap {
+            let saved = try (backup.rules.hasClaims ? backup.recordIDs : []).compactMap {
                 try RootRecordFile($0, in: backup, on: surveys[0].peer)
             }
             records = (records + saved.map { StoredRootRecord(file: $0, writtenAt: now) })

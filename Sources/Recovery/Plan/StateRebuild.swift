@@ -15,16 +15,18 @@ package struct StateRebuild {
     package let missing: Set<CID>
     /// The disks and data directories that the facts list and no survey has.
     package let unseen: [ClusterFact.Holder]
+    /// Whether all records are of cluster version 1, which wrote none for a removal.
+    package let hasUnsequencedRecords: Bool
 
     /// - Parameters:
     ///   - surveys: That of the recovering server first.
     ///   - previous: The state that is being replaced, if its tokens are to stay valid. Those in
     ///     the surveys always do.
-    ///   - beginsEpoch: False only for a daemon that is held below cluster version 4.
+    ///   - version: The cluster version of the state, unless the backup has a later one.
     /// - Throws: `RebuildError` if the state refuses a record.
     package init(
         _ surveys: [ServerSurvey], backup: PinsetState? = nil, previous: PinsetState? = nil,
-        beginsEpoch: Bool = true, at now: LogTime
+        version: Int = ClusterVersion.newest, at now: LogTime
     ) throws {
         let (own, inventory) = (surveys[0], DiskInventory(surveys))
         let evidence = try RecordedHistory(surveys, backup: backup, at: now)
@@ -42,21 +44,17 @@ package struct StateRebuild {
         let present = Set(inventory.strengths.keys)
         let recovery = try PinRecovery(
             records: records, backup: backup, peer: own.peer, present: present, merge: merge,
-            needsCatalog: !own.isOnlyHolder,
             // The disks that it has not seen may have any ID of an earlier epoch.
-            lastID: merge == nil
-                ? 0
-                : beginsEpoch
-                    ? Int(LogIndex(firstOf: evidence.nextEpoch).rawValue)
-                    : merge?.deleted.max() ?? 0,
+            lastID: merge == nil ? 0 : Int(LogIndex(firstOf: evidence.nextEpoch).rawValue),
             at: time)
 
         let generations =
             records.flatMap(\.file.shards).map(\.generation) + [inventory.lastGeneration]
         builder.state = PinsetState(
             rebuildingAfter: records.map(\.file.sequence).max() ?? .beforeFirst,
-            version: Self.version(for: recovery, evidence, copies, hasDisks: !own.isOnlyHolder),
+            version: version,
             lastGeneration: generations.max() ?? 0, backup: backup)
+        hasUnsequencedRecords = !records.isEmpty && records.allSatisfy { $0.file.time == nil }
         let (cluster, seen) = (copies?.clusters.last, Set(inventory.holders))
         let isUnseen = { (holder: ClusterFact.Holder) in
             !own.isOnlyHolder && !seen.contains(holder.id)
@@ -91,45 +89,16 @@ package struct StateRebuild {
         } else if let copies, cluster != nil {
             state.resumeQuotas(of: copies.quotas)
         }
-        if beginsEpoch {
-            state.beginEpoch(
-                evidence.nextEpoch,
-                covering: evidence.coverage(of: copies, merge?.spans ?? [], isUnseen: isUnseen),
-                knownID: 0, deleted: merge?.deleted ?? [], ends: copies?.writes.lastEnds ?? [:])
-        }
+        state.beginEpoch(
+            evidence.nextEpoch,
+            covering: evidence.coverage(of: copies, merge?.spans ?? [], isUnseen: isUnseen),
+            knownID: 0, deleted: merge?.deleted ?? [], ends: copies?.writes.lastEnds ?? [:])
         suspended = SuspendedDeletions(in: &state, at: time)
         var reported: Set<RecoveryConflict> = []
         (self.state, conflicts) = (
             state, recovery.conflicts.filter { reported.insert($0).inserted }
         )
         missing = Set(state.shards(limit: .max).map(\.description.cid)).subtracting(present)
-    }
-
-    /// The lowest cluster version that can hold what was found. The daemon activates a later one.
-    private static func version(
-        for recovery: PinRecovery, _ evidence: RecordedHistory, _ copies: CatalogCopies?,
-        hasDisks: Bool
-    ) -> Int {
-        let catalog = recovery.catalog ?? SavedCatalog()
-        let redundancies =
-            catalog.claims.map(\.options.policy.redundancy)
-            + catalog.datasets.compactMap(\.policy.redundancy)
-            + recovery.drafts.flatMap(\.writes).map(\.policy.redundancy)
-        if redundancies.contains(where: \.needsVersion10) { return 10 }
-        if catalog.claims.contains(where: \.changes.hasPositions)
-            || catalog.datasets.contains(where: \.changes.hasPositions)
-            || (catalog.owners + (copies?.quotas ?? [])).contains(where: { $0.quotaPosition != nil }
-            )
-        {
-            return 5
-        }
-        let files = evidence.records.lazy.map(\.file)
-        if hasDisks || copies != nil || recovery.pins.contains(where: \.record.options.compresses)
-            || files.contains(where: { $0.shards.contains(where: \.description.isCompressed) })
-        {
-            return 4
-        }
-        return recovery.catalog != nil ? 3 : files.contains { $0.time != nil } ? 2 : 1
     }
 }
 
@@ -141,14 +110,18 @@ private struct StateBuilder {
     let time: LogTime
 
     func matches(_ backup: PinsetState, _ recovery: PinRecovery) -> Bool {
-        let (pins, claims) = (recovery.pins, recovery.catalog?.claims ?? [])
-        return hasSameFiles(as: backup)
-            && backup.members.map(\.peer) == [own.peer]
-            && backup.appliedIndex == state.appliedIndex && backup.savedPins.count == pins.count
+        let (pins, catalog) = (recovery.pins, recovery.catalog)
+        guard hasSameFiles(as: backup), backup.members.map(\.peer) == [own.peer],
+            backup.appliedIndex == state.appliedIndex
+        else { return false }
+        guard backup.rules.hasClaims else {
+            return Set(backup.savedPins.flatMap(\.record.uploads))
+                == Set(pins.flatMap(\.record.uploads))
+        }
+        return backup.savedPins.count == pins.count
             && pins.allSatisfy { backup.savedPin(using: $0.record.upload) == $0 }
-            && backup.clusterVersion == state.clusterVersion
-            && claims.allSatisfy { backup.claim($0.id) == $0 }
-            && (recovery.catalog?.datasets ?? []).allSatisfy { backup.dataset($0.id) == $0 }
+            && catalog.claims.allSatisfy { backup.claim($0.id) == $0 }
+            && catalog.datasets.allSatisfy { backup.dataset($0.id) == $0 }
             && backup.allDrafts.map(\.writes) == recovery.drafts.map(\.writes)
     }
 
@@ -203,7 +176,7 @@ private struct StateBuilder {
             name: "", policy: try AllocationPolicy(), shardLimitByteCount: nil,
             coordinator: own.peer)
         var layerRoots: [UploadID: CID] = [:]
-        let attributes = recovery.catalog?.claims.flatMap(\.attributeLayers) ?? []
+        let attributes = recovery.catalog.claims.flatMap(\.attributeLayers)
         for layer in stacked + attributes where !state.knows(layer) {
             try enter(layer, with: plain, from: recovery)
             layerRoots[layer] = recovery.files[layer]?.commit.root
@@ -212,10 +185,7 @@ private struct StateBuilder {
         where inventory.strengths[copy.shard] == nil {
             try apply(.markDamaged(own.peer, shard: copy.shard, generation: copy.generation))
         }
-        guard var catalog = recovery.catalog else {
-            for pin in pins { try state.install(pin) }
-            return
-        }
+        var catalog = recovery.catalog
         for index in catalog.claims.indices { try makeStandalone(&catalog.claims[index].options) }
         for index in catalog.datasets.indices { makeStandalone(&catalog.datasets[index].policy) }
         try state.install(pins.map(\.record), with: catalog, drafts: drafts, layerRoots: layerRoots)

@@ -25,6 +25,7 @@ struct RecoveryReport {
     /// The shards that the state lists and the disk lacks.
     let missing: Set<CID>
     let unseen: [ClusterFact.Holder]
+    let hasUnsequencedRecords: Bool
     let time: LogTime
 
     private var previousName: String { isFromBackup ? "the backup" : "the previous state" }
@@ -212,7 +213,7 @@ struct RecoveryReport {
         let scope = previous == nil ? "" : " after \(previousName) was saved"
         warnings.append(
             "any tokens created with `ingest-cli tokens add`\(scope) are lost and cannot be listed")
-        if state.clusterVersion < 2 {
+        if hasUnsequencedRecords {
             warnings.append(
                 "root records of cluster version 1 do not show removals, so removed roots "
                     + "may be pinned again")
@@ -282,7 +283,7 @@ extension RecoveryReport {
             ]
         }
         // Other servers may have newer disks than this one.
-        guard continued.isOutdated || backup != nil && state.clusterVersion >= 4 else {
+        guard continued.isOutdated || backup != nil && state.rules.hasDisks else {
             return lines
         }
         return lines + [

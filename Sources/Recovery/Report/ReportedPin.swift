@@ -19,7 +19,7 @@ struct ReportedPin {
     static func all(in state: PinsetState?) -> [ReportedPin] {
         guard let state else { return [] }
         return state.savedPins.flatMap { pin -> [ReportedPin] in
-            guard state.hasClaims else {
+            guard state.rules.hasClaims else {
                 return [ReportedPin(record: pin.record, claim: nil, removedUntil: pin.removedUntil)]
             }
             return state.claims(on: pin.record.root).map {

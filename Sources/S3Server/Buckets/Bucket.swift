@@ -78,8 +78,6 @@ enum Bucket: Sendable {
     private static func draft(named name: String, for token: TokenRecord?, in state: PinsetState)
         throws -> Bucket?
     {
-        // Before that version, only the draft `s3` keeps attributes.
-        guard state.clusterVersion >= 4 else { return nil }
         for reading in BucketName.draftReadings(of: name) {
             guard let dataset = try dataset(named: reading.name, for: token, in: state),
                 !DraftID(dataset: dataset.id, name: reading.draft).isInternal

@@ -41,8 +41,6 @@ final class BucketStore: Sendable {
             throw S3Error(
                 .serviceUnavailable, "the cluster log is unreachable; retry, or use another peer")
         }
-        guard try await !driver.read(.applied, { $0.hasClaims }) else { return }
-        try await maker.peer.versions.require(version: 3, for: "the S3 listener")
     }
 
     func find(_ name: String, for token: TokenRecord?) async throws -> Bucket? {

@@ -32,10 +32,9 @@ extension S3Call {
         if source.replacesMetadata { attributes.headers = try ObjectAttributes(of: head).headers }
         if source.replacesTags { attributes.tags = try ObjectAttributes(of: head).tags }
         let importer = try await importer(for: target)
-        let amends = try await store.driver.read { isSelf && $0.clusterVersion >= 5 }
         let keepsBlocks =
             object.byteCount > SmallFile.byteLimit
-            && (amends || view.cidOptions == importer.cidOptions)
+            && (isSelf || view.cidOptions == importer.cidOptions)
             && (algorithm == nil || algorithm == attributes.checksum?.algorithm)
         let isLong = !keepsBlocks && object.byteCount > Self.longWorkByteCount
         if isLong { try await write.check(in: importer.destination, of: store) }
@@ -47,7 +46,7 @@ extension S3Call {
                 try await store.drafts.writer.write(
                     DraftRequest(write.changes(setting: nil, copied, time: time)),
                     to: importer.destination)
-            } else if amends {
+            } else if isSelf {
                 if !keepsBlocks {
                     let summary = try await read(
                         0..<object.byteCount, of: object, in: view,
@@ -56,7 +55,7 @@ extension S3Call {
                     (copied.etag, copied.checksum, time) = (summary.etag, summary.checksum, now)
                     (copied.uploadID, copied.parts) = (nil, nil)
                 }
-                let changes = self.changes(to: object, amends: true) {
+                let changes = amendment(of: object) {
                     [copied, time] record, view in
                     try await write.checkConditions(in: view)
                     let kept = record.attributes.filter {
@@ -172,7 +171,7 @@ extension S3Call {
     }
 
     /// Writes an object's file with the blocks that it has in `view`.
-    func borrow(
+    private func borrow(
         _ object: StoredObject, at key: [UInt8], in bucket: String, _ view: BucketView,
         _ importer: FileImporter, changes: (TreeEntry) -> DraftRequest.Changes
     ) async throws -> TreeEntry? {

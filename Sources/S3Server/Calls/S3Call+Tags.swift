@@ -18,26 +18,15 @@ extension S3Call {
     func setObjectTags() async throws -> Response {
         let target = try await writableBucket()
         let tags = try await receiveTags(limit: S3Limits.objectTagCount)
-        let (object, view) = try await store.read(target.bucket) { view in
-            let object = try await view.object(at: request.key)
-            return (object, view)
-        }
+        let object = try await store.read(target.bucket) { try await $0.object(at: request.key) }
         let done = Response(status: request.operation == .putObjectTagging ? .ok : .noContent)
         guard object.attributes.tags != tags
         else { return done }
-        // Earlier versions cannot read an amendment, so they get the whole object again.
-        let amends = try await store.driver.read { $0.clusterVersion >= 5 }
-        let changes = self.changes(to: object, amends: amends) { record, _ in
+        let changes = amendment(of: object) { record, _ in
             record.attributes[attribute: .tags] = tags.stored
         }
-        let importer = try await importer(for: target)
-        if amends || object.file == nil {
-            try await store.drafts.writer.write(DraftRequest(changes), to: importer.destination)
-        } else {
-            _ = try await borrow(object, at: request.key, in: request.bucket, view, importer) { _ in
-                changes
-            }
-        }
+        let destination = try await importer(for: target).destination
+        try await store.drafts.writer.write(DraftRequest(changes), to: destination)
         return done
     }
 
@@ -66,8 +55,8 @@ extension S3Call {
     }
 
     /// Reads the object again within the write, so that it cannot undo a concurrent one.
-    func changes(
-        to object: StoredObject, amends: Bool,
+    func amendment(
+        of object: StoredObject,
         _ change: @escaping @Sendable (inout PathRecord, DraftView) async throws -> Void
     ) -> DraftRequest.Changes {
         .planned { [key = request.key] view in
@@ -86,9 +75,7 @@ extension S3Call {
                 marker.etag = current.etag
                 record.attributes.merge(marker.stored) { own, _ in own }
             }
-            let action: PathChange.Action =
-                amends
-                ? .amend(current.file?.cid) : current.file.map { .put($0) } ?? .directory(nil)
+            let action = PathChange.Action.amend(current.file?.cid)
             return [PathChange(path, action, time: record.time, attributes: record.attributes)]
         }
     }

@@ -113,7 +113,6 @@ struct WriteForwarder: Sendable {
             return nil
         }
         return try await store.driver.read(.applied) { [own = store.maker.peer.id] state in
-            guard state.clusterVersion >= 6 else { return nil }
             let candidates = state.members.filter { $0.status == .up && !$0.isDraining }
             let target = WriteRoutes.target(for: draft, among: candidates.map(\.peer))
             let seen = Self.position(of: draft, in: state)

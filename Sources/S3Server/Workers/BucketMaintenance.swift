@@ -62,15 +62,11 @@ struct BucketMaintenance: BackgroundWorker {
             }
             // Committing an unavailable draft would make the newest version unavailable.
             return state.census(of: draft, offline: state.downPeers).unreadable == 0
-        case AttributeTable.draft where state.clusterVersion >= 4:
+        case AttributeTable.draft:
             // A commit that began before the activation has written its rows, and is no version yet.
             return !state.allOpenUploads.contains {
                 $0.options.request?.commitsDraft == true && $0.options.request?.isEdit == false
             }
-        case AttributeTable.draft:
-            return state.versionCount(of: dataset.id) == (0, 0)
-                && state.draft(DraftID(dataset: dataset.id, name: AttributeStore.objectDraft))
-                    == nil
         default: return MultipartUpload.id(ofDraft: draft.id.name) != nil && idle >= multipartExpiry
         }
     }

@@ -110,8 +110,7 @@ package final class DatasetReader: Sendable {
         else { return nil }
         let layout = try await environment.driver.read(.applied) {
             [root = hints.roots.first ?? root] state -> UploadID? in
-            // Before cluster version 5, the hold would prevent compaction.
-            guard state.clusterVersion >= 5, !state.modes.contains(.readOnly),
+            guard !state.modes.contains(.readOnly),
                 environment.network != nil || state.codedShardCount > 0,
                 let pin = state.root(root), pin.payloadByteCount > BlockReader.unheldByteCount
             else { return nil }

@@ -61,9 +61,6 @@ package struct IndexBackfill: BackgroundWorker {
         repeat {
             let (own, last) = try await environment.driver.read {
                 [cursor] state -> ([UploadID], UploadID?) in
-                guard state.clusterVersion >= PeerReadRequest.requiredVersion else {
-                    return ([], nil)
-                }
                 let page = state.layoutsNeedingIndex(
                     after: cursor, lost: environment.downPeers(in: state), limit: Self.pageCount
                 ).map(\.layout)

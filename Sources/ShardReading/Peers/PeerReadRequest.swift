@@ -28,7 +28,6 @@ package enum PeerReadRequest: Equatable, Sendable {
     /// The response is the block, if it is intact on every disk of the peer that has it.
     case audit(CID, minimumIndex: LogIndex)
 
-    static let requiredVersion = 2
     static let maximumRangeByteCount = 8 << 20
     static let maximumRangeCount = 4096
     /// Precedes the ID of a disk and the request that is meant for it.

@@ -27,17 +27,13 @@ struct PeerSearch: Sendable {
     private let environment: ReadEnvironment
     private let others: [PeerRecord]
     private let applied: LogIndex
-    private let supportsHints: Bool
 
     init(_ cid: CID, _ environment: ReadEnvironment) async throws {
-        let (members, applied, version) = try await environment.driver.read {
-            ($0.members, $0.appliedIndex, $0.clusterVersion)
-        }
+        let (members, applied) = try await environment.driver.read { ($0.members, $0.appliedIndex) }
         self.cid = cid
         self.environment = environment
         self.applied = applied
         others = environment.network == nil ? [] : members.filter { $0.peer != environment.peer }
-        supportsHints = version >= PeerReadRequest.requiredVersion
     }
 
     /// The verified block from one peer's replicas.
@@ -85,8 +81,7 @@ struct PeerSearch: Sendable {
             while true {
                 while pendingCount < Self.concurrency, let member = waiting.popFirst() {
                     group.addTask {
-                        let response = try await request(
-                            supportsHints ? .hint : .block, from: member)
+                        let response = try await request(.hint, from: member)
                         return (member, response)
                     }
                     pendingCount += 1
@@ -113,10 +108,9 @@ struct PeerSearch: Sendable {
         }
     }
 
-    /// What the reachable peers know about the block. Empty at cluster version 1.
+    /// What the reachable peers know about the block.
     func hints() async throws -> [SearchResponse] {
-        guard supportsHints else { return [] }
-        return try await withThrowingTaskGroup(of: Response.self) { group in
+        try await withThrowingTaskGroup(of: Response.self) { group in
             for member in others where !environment.isDown(member) {
                 group.addTask { try await request(.hint, from: member) }
             }

@@ -66,9 +66,7 @@ package struct ShardReader: Sendable {
                 placement.shards[record.description.cid] = sources
                 for peer in sources.peers where peer != environment.peer {
                     placement.holders[peer] = state.peer(peer)
-                    if placement.holders[peer].map(environment.isDown) ?? true
-                        || state.clusterVersion < PeerReadRequest.requiredVersion
-                    {
+                    if placement.holders[peer].map(environment.isDown) ?? true {
                         placement.conditions.unreachable.insert(peer)
                     }
                 }

@@ -14,7 +14,7 @@ import Synchronization
 package final class DiskJournal: Sendable {
     package static let fileName = "journal"
     /// Writing a larger file twice costs a hard disk more than the flushes that it saves.
-    static let fileByteLimit = 1 << 20
+    static let fileByteLimit = DiskSeam.limit(1 << 20, "JOURNALED_FILE")
     private static let checkpointDelay = Duration.seconds(DiskSeam.limit(5, "CHECKPOINT_SECONDS"))
 
     private enum Mode { case initial, enabled, disabled }
@@ -55,7 +55,7 @@ package final class DiskJournal: Sendable {
     /// Completes the files of a directory that no daemon uses.
     package static func replay(in directory: String) throws { _ = try DiskJournal(in: directory) }
 
-    /// Call it once cluster version 4 is active: earlier releases ignore the journal. It does not block.
+    /// Lets the journal take entries, which offline commands do not need. It does not block.
     package func enable() { state.withLock { if $0.mode == .initial { $0.mode = .enabled } } }
 
     /// Adds no more entries, even after `enable`. It does not block.

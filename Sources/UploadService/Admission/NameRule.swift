@@ -8,14 +8,10 @@ package struct NameRule: Sendable {
 
     package init(requiresUniqueNames: Bool) { self.requiresUniqueNames = requiresUniqueNames }
 
-    func applies(in state: PinsetState) -> Bool { requiresUniqueNames && state.clusterVersion >= 9 }
-
     /// Performs a command that may create, rename, transfer or restore a dataset.
     package func perform(_ command: Command, with driver: any ReplicatedState) async throws {
         var proposed = command
-        if requiresUniqueNames, case .catalog(let change) = command, change.canGiveName,
-            try await driver.read(.applied, { applies(in: $0) })
-        {
+        if requiresUniqueNames, case .catalog(let change) = command, change.canGiveName {
             proposed = .catalog(.keepingNamesUnique(change))
         }
         try await driver.perform(proposed)

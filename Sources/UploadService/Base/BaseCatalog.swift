@@ -153,7 +153,6 @@ package struct BaseCatalog: Sendable {
     private func select(
         _ name: BaseName, token: TokenRecord?
     ) async throws -> (selection: BaseSelection, layout: ShardLayout) {
-        try await peer.versions.require(version: 2, for: "uploading with a base")
         return try await peer.driver.read { state in
             let pin = try Self.resolve(name, token: token, in: state)
             // The blocks that the root does not link to may have come with another dataset's CAR.
@@ -207,7 +206,7 @@ package struct BaseCatalog: Sendable {
         } catch {
             switch error {
             case .unknown, .unknownVersion(_, .latest): throw .notFound(text)
-            case .unknownVersion, .needsVersion3: throw .unknownVersion(text)
+            case .unknownVersion: throw .unknownVersion(text)
             case .severalOwners(let name, let owners): throw .severalOwners(name, owners)
             }
         }

@@ -101,8 +101,7 @@ struct FetchRun: Sendable {
         let token = try await maker.owners.token(
             author: job.author, owner: job.owner, name: job.pin.name)
         return try await driver.read { state -> CID? in
-            guard state.clusterVersion >= 2 else { return nil }
-            return ([job.root] + found).compactMap { state.root($0, seenBy: token) }.first?.root
+            ([job.root] + found).compactMap { state.root($0, seenBy: token) }.first?.root
         }
     }
 
@@ -155,10 +154,6 @@ struct FetchRun: Sendable {
         guard !job.replaces.isEmpty else { return }
         let pins = try await driver.read { state -> [PinReference] in
             let new = PinReference(root: job.root, name: job.pin.name, owner: job.owner)
-            guard state.hasClaims else {
-                return state.root(job.root) == nil
-                    ? [] : job.replaces.filter { $0.root.asV1 != job.root.asV1 }
-            }
             let kept = state.claims(of: new)
             guard !kept.isEmpty else { return [] }
             return job.replaces.filter { pin in

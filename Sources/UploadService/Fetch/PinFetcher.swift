@@ -94,7 +94,7 @@ package actor PinFetcher {
         if let same = unfinishedJob(like: job) { return same }
         let isStored = try await maker.peer.driver.read { state in
             // The other version of a CID is a root of its own.
-            guard state.hasClaims, let stored = state.root(root, seenBy: token), stored.root == root
+            guard let stored = state.root(root, seenBy: token), stored.root == root
             else { return false }
             // A job would wait for repair forever.
             do throws(Refusal) {
@@ -163,7 +163,7 @@ package actor PinFetcher {
         let own = visible.filter { $0.owner == token?.owner }
         guard token?.isAdmin != false else { return own }
         let hasOwn = try await maker.peer.driver.read {
-            $0.hasClaims && !(own.isEmpty && $0.ownClaims(on: root, of: token).isEmpty)
+            !(own.isEmpty && $0.ownClaims(on: root, of: token).isEmpty)
         }
         return hasOwn ? own : visible
     }

@@ -36,8 +36,6 @@ export function showDatasets(peers) {
   const catalog = use(`catalog ${view.removed} ${view.after}`,
     (signal) => (text ? search(text, signal) : getPage("/catalog", { limit: PAGE_SIZE, after: view.after, removed: view.removed && true }, { signal })),
     { query: text, isLive: !text });
-  // Before cluster version 3, there are only pins.
-  if (catalog.error?.code === "upgrade-required") return setView({ page: "pins" });
   const pins = (label) => link(address({ page: "pins", find: text }), label);
   renderLoaded("datasets", catalog, ({ items, next, isPartial }) => [
     items.length > 0

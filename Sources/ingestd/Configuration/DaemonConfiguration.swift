@@ -21,7 +21,6 @@ enum ConfigurationError: Error, CustomStringConvertible {
     case exposed(address: String, missing: String)
     case halfTLS(Setting, Setting)
     case halfCluster
-    case disksNeedVersion(given: String)
     case notEditable(path: String, values: [String: String])
     case changedConcurrently(path: String)
 
@@ -44,8 +43,6 @@ enum ConfigurationError: Error, CustomStringConvertible {
         case .halfCluster:
             "cluster.secret-file and cluster.etcd must be set together. For a cluster "
                 + "that runs its own etcd: ingestd init --cluster, or ingestd init --join HOST:PORT"
-        case .disksNeedVersion(let given):
-            "disks need cluster version 4, but cluster.max-version is \(given); raise or clear it"
         case .notEditable(let path, let values):
             "cannot update \(path); edit it to set "
                 + values.sorted(by: <).map { "\($0): \($1)" }.joined(separator: " and ")
@@ -209,10 +206,7 @@ struct DaemonConfiguration: Sendable {
         timers = try values.timers()
         server = ServerSettings(values)
         sharedSettings = try values.shared()
-        maxVersion =
-            values.text(.maxVersion).isEmpty
-            ? ClusterVersion.newest
-            : try values.integer(.maxVersion, in: ClusterVersion.first...ClusterVersion.newest)
+        maxVersion = try values.maxVersion()
         let (zone, hostTag) = (values.text(.zone), values.text(.hostTag))
         self.zone = zone.isEmpty ? nil : zone
         self.hostTag = hostTag.isEmpty ? nil : hostTag
@@ -224,9 +218,6 @@ struct DaemonConfiguration: Sendable {
         }
         adoptedName = try AdoptionFiles(in: dataDirectory).loadName()
         disks = try DiskList(values, dataDirectory: dataDirectory)
-        guard disks.paths.isEmpty || maxVersion >= 4 else {
-            throw ConfigurationError.disksNeedVersion(given: values.text(.maxVersion))
-        }
         storesShards = try !NoShardsMarker(in: dataDirectory).exists
         configuredDomain = try values.failureDomain()
         erasure = try values.erasure()

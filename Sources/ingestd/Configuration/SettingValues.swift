@@ -1,5 +1,6 @@
 import Foundation
 import IngestAPI
+import Pinset
 import PosixIO
 
 /// Reads the text of settings as what they mean.
@@ -43,6 +44,18 @@ struct SettingValues {
                 allowed: "a whole number from \(range.lowerBound) to \(range.upperBound)")
         }
         return number
+    }
+
+    func maxVersion() throws -> Int {
+        let given = TextFile.trimmed(text(.maxVersion))
+        if given.isEmpty { return ClusterVersion.newest }
+        guard let version = Int(given), ClusterVersion.served.contains(version) else {
+            throw ConfigurationError.value(
+                .maxVersion, given: given,
+                allowed: "empty, \(ClusterVersion.served.lowerBound) or \(ClusterVersion.newest), "
+                    + "because this release runs no other cluster version")
+        }
+        return version
     }
 
     /// Bytes with an optional unit; `nil` for an empty value.

@@ -64,23 +64,13 @@ final class KeyKeeper: Sendable {
         }
     }
 
-    /// Records this peer's step in a rotation for the audit trail, once the cluster supports that.
+    /// Records this peer's step in a rotation for the audit trail.
     func recordRotation(of peer: PeerID, in driver: any ReplicatedState, _ log: Logger) async throws
     {
         guard let keyring = configuration.cluster?.secret else { return }
         let rotation = RotationState(keyring)
-        let command = Command.setRotation(peer, rotation)
-        while true {
-            let (recorded, version) = try await driver.read {
-                ($0.peer(peer)?.rotation, $0.clusterVersion)
-            }
-            if recorded == rotation { return }
-            if version >= command.requiredVersion {
-                _ = try await driver.appendPersistently(command, logger: log)
-                return
-            }
-            try await Task.sleep(for: Self.interval)
-        }
+        if try await driver.read({ $0.peer(peer)?.rotation }) == rotation { return }
+        _ = try await driver.appendPersistently(.setRotation(peer, rotation), logger: log)
     }
 
     private func renewIfDue(_ log: Logger) throws {

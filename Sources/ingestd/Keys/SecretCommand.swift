@@ -39,7 +39,6 @@ struct SecretCommand: ParsableCommand {
         func run() async throws {
             let secret = try ClusterKeyring.load(from: secretFile).current
             let rotation = try await SecretRotation(settings)
-            try rotation.checkClusterVersion()
             try await rotation.apply(isGuarded: false) { try $0.add(secret) }
         }
     }
@@ -99,18 +98,6 @@ private struct SecretRotation {
         }
         self.cluster = cluster
         certificatePath = values.text(.tlsCertificate)
-    }
-
-    /// Earlier releases cannot read the file of a rotation, so a downgrade must be impossible.
-    func checkClusterVersion() throws {
-        guard let version = try StateFiles(in: directory).loadClusterVersion(), version < 6 else {
-            return
-        }
-        throw ValidationError(
-            "a rotation needs cluster version 6, but this peer has seen only version \(version); "
-                + "upgrade and start every peer, and unset cluster.max-version. If the others have "
-                + "rotated already, copy one of their secret files to \(path), and run ingestd tls renew"
-        )
     }
 
     func apply(isGuarded: Bool, _ step: (inout ClusterKeyring) throws -> Void) async throws {

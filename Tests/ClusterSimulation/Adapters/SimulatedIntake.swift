@@ -79,7 +79,7 @@ final class SimulatedIntake: HolderAdapter {
         let transfer = ShardTransfer(
             upload: place.upload, number: place.number, framing: framing,
             allocationVersion: allocationVersion,
-            attempt: peer.state.clusterVersion >= 2 ? UInt64(world.now) : 0,
+            attempt: UInt64(world.now),
             minimumIndex: minimumIndex)
         return try await daemon.call(holder: target, "transfer") {
             try await $0.intake.take(transfer, body, at: place)

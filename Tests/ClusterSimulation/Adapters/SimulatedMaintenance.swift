@@ -61,7 +61,6 @@ final class SimulatedMaintenance: Adapter {
     }
 
     private func backfill() async throws {
-        guard peer.state.clusterVersion >= 2 else { return }
         for missing in peer.state.layoutsNeedingIndex(limit: 16) {
             try await attempt {
                 let index = try await daemon.reader.loadIndex(

@@ -85,11 +85,9 @@ final class SimulatedReconciler: HolderAdapter {
 
     /// Writes a root record for each current layout of a root.
     func record(_ root: CID) async throws {
-        while peer.state.clusterVersion >= 2,
-            let upload = peer.state.contentUploads(of: root).first(where: {
-                peer.disk.rootRecords[$0] == nil
-            })
-        {
+        while let upload = peer.state.contentUploads(of: root).first(where: {
+            peer.disk.rootRecords[$0] == nil
+        }) {
             try await daemon.disk("write a root record", needsSpace: true)
             peer.disk.rootRecords[upload] = root
         }

@@ -52,7 +52,7 @@ final class SimulatedSession: Adapter {
         let ofBase = isStack ? [] : Set(reused.values).subtracting(listed).sorted()
         try await writer.request(.reuse(listed + ofBase))
         // Building the index can fail, for example without scratch space.
-        if peer.state.clusterVersion >= 2, !writer.machine.shards.isEmpty, !world.mishap(50) {
+        if !writer.machine.shards.isEmpty, !world.mishap(50) {
             let index = writer.index.merging(adopted) { new, _ in new }
                 .merging(isStack ? [:] : reused) { new, _ in new }
             try await attempt { try await daemon.publish(index, for: writer.upload) }

@@ -144,10 +144,6 @@ final class SimulatedUploads: Adapter {
     private func makePlan(_ request: Request, continuing predecessor: UploadID? = nil) async throws
         -> SimulatedSession.Plan
     {
-        let isUpgraded = peer.state.clusterVersion >= 2
-        guard isUpgraded || request.redundancy?.scheme == nil else {
-            throw Failure.refused(.badArgument("erasure coding requires cluster version 2"))
-        }
         let state = peer.state
         let redundancy =
             request.redundancy.map(state.chosenByUser)
@@ -166,7 +162,7 @@ final class SimulatedUploads: Adapter {
         }
         options.sources = predecessor.map { [$0] } ?? []
         var reusable = BlockIndex()
-        if isUpgraded, let root = request.base, let layout = peer.state.root(root)?.upload {
+        if let root = request.base, let layout = peer.state.root(root)?.upload {
             let usable = peer.state.shards(ofUpload: layout).filter {
                 peer.state.isReusable($0, offline: peer.state.downPeers)
             }.map(\.description.cid)

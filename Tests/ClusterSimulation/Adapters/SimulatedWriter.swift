@@ -94,8 +94,6 @@ final class SimulatedWriter: Adapter {
             world.provokeCrash(of: peer)
             try await daemon.perform(command, untilKnown: true)
         case .catchUp: try await attempt { try await daemon.catchUp() }
-        case .requireVersion(let version, let feature):
-            if peer.state.clusterVersion < version { throw Failure.refused(.badArgument(feature)) }
         case .synchronizeClock: try await tasks.sleep(world.random(0...20), "read clocks")
         case .wait(let duration):
             world.growth?.checkMayWait(for: peer.state.shards(ofUpload: upload), in: peer.state)

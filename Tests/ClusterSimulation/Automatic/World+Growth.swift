@@ -15,8 +15,7 @@ extension World {
     /// The version that housekeeping is to activate now.
     var dueVersion: Int {
         if mistake == .staysAtVersion9 || mistake == .mergesWithoutGuard { return 9 }
-        if now >= scenario.upgradeTime { return ClusterVersion.newest }
-        return scenario.growth == nil ? ClusterVersion.first : 9
+        return now >= scenario.upgradeTime ? ClusterVersion.newest : 9
     }
 
     /// Only a cluster that is still being upgraded may keep the default of version 9.

@@ -14,10 +14,10 @@ final class SimulatedSupervisor: Adapter {
     func start() {
         guard world.scenario.usesDisks else { return }
         tasks.every(2000, "check disks") { [self] in
-            if peer.state.clusterVersion >= 4 { for disk in peer.disks { check(disk) } }
+            for disk in peer.disks { check(disk) }
         }
         tasks.every(2000, "report disks") { [self] in
-            if peer.state.clusterVersion >= 4 { try await report() }
+            try await report()
         }
     }
 

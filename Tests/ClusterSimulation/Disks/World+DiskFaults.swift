@@ -14,7 +14,7 @@ extension World {
             provokeDiskFault()
         }
         let peer = anyAddress()
-        guard truth.clusterVersion >= 4, !peer.disks.isEmpty else { return merge(peer) }
+        guard !peer.disks.isEmpty else { return merge(peer) }
         let disk = pick(peer.disks)
         switch random(0...9) {
         case 0...2: unmount(disk)
@@ -105,7 +105,7 @@ extension World {
     /// Stops a peer without disks, and adds its data directory to another one as a disk.
     private func merge(_ peer: SimulatedPeer) {
         let others = presentPeers.filter { $0 !== peer && !$0.storesShards && $0.isReady }
-        guard truth.clusterVersion >= 4, peer.isReady, peer.storesShards, presentPeers.count > 3,
+        guard peer.isReady, peer.storesShards, presentPeers.count > 3,
             errands.isEmpty, canLose(peer), !others.isEmpty
         else { return }
         let target = pick(others)

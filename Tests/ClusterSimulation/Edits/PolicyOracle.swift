@@ -15,7 +15,6 @@ final class PolicyOracle {
     private var truth: PinsetState { world.truth }
 
     func check(after command: Command, changing shards: Set<CID>) {
-        guard truth.clusterVersion >= 4 else { return }
         notePeaks(of: shards, after: command)
         let previous = redundancy
         redundancy = truth.editedDatasetID.flatMap(truth.dataset)?.policy.redundancy

@@ -16,7 +16,7 @@ final class SimulatedEditor {
     func begin() {
         tasks.spawn { [self] () async throws -> Void in
             while world.isFaulty {
-                if world.truth.hasClaims { try await attempt { try await runJob() } }
+                try await attempt { try await runJob() }
                 try await tasks.sleep(world.random(10...2000), "next edit")
             }
             isDone = true

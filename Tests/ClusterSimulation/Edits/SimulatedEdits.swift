@@ -25,9 +25,9 @@ final class SimulatedEdits: Adapter {
             shardLimitByteCount: Dataset.shardLimitByteCount, coordinator: peer.id)
         options.request = ClaimRequest()
         options.request?.draft = draft
-        options.request?.isEdit = state.clusterVersion >= 4
+        options.request?.isEdit = true
         options.request?.refusesWeakerPlacement =
-            world.refusesWeakerPlacement && state.clusterVersion >= 8
+            world.refusesWeakerPlacement
         options = state.bindingDataset(options)
         guard draft != nil else { return options }
         return state.deferringOptions(options, intent: AddIntent(requesting: requested))

@@ -126,7 +126,6 @@ struct FileOracle {
     // MARK: Locations
 
     private var currentFiles: [Subject: Copies] {
-        guard truth.hasClaims else { return [:] }
         var files: [Subject: Copies] = [:]
         for root in truth.allRoots {
             let locations = truth.contentUploads(of: root.root).map(world.locations)

@@ -33,15 +33,14 @@ struct WeakeningOracle {
     }
 
     mutating func check(after command: Command, changing files: Set<CID>) {
-        let isEnforced = truth.clusterVersion >= 9
         for cid in Set(files.map { truth.shard($0)?.fragmentOf?.shard ?? $0 }).sorted() {
             let (shard, previous) = (truth.shard(cid), known[cid])
             known[cid] = shard.map(world.forms)
-            guard isEnforced, let shard, let previous, !command.isExemptFromGuard else { continue }
+            guard let shard, let previous, !command.isExemptFromGuard else { continue }
             check(shard, before: previous)
         }
         // A compaction may free space on a full cluster at any protection.
-        guard isEnforced, !layouts.isEmpty, currentStoredByteCount >= storedByteCount || !wasFull
+        guard !layouts.isEmpty, currentStoredByteCount >= storedByteCount || !wasFull
         else { return }
         for root in truth.allRoots {
             guard let before = layouts[root.root] else { continue }

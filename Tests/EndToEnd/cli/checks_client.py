@@ -299,8 +299,8 @@ def what_the_client_lists_is_what_the_service_says(bench):
         for words, path, shown in (
                 (['pin', 'ls'], '/pins', [root, 'a tree']),
                 (['pin', 'ls', root], '/allocations/' + root, ['meta-pin', 'a tree', 'meta kind   test', '1 to 1']),
-                (['status'], '/peers', [own[-8:], 'up', '1 GiB', '%d shards: 0 under-replicated' % (len(table) + 1)]),
-                (['status', root], '/pins/' + root, [own[-8:], 'sharded', '%d shards: 0 under-replicated' % len(table)]),
+                (['status'], '/peers', ['All data is readable', 'up', '1 GiB']),
+                (['status', root], '/pins/' + root, [root + ' is healthy']),
                 (['peers'], '/peers', [own[-8:], 'up', '1 GiB']),
                 (['shards', root], '/shards/' + root, numbers),
                 (['shards', 'why', shard], '/shards/%s/why' % shard, ['shard 0 of upload', own[-8:], 'chosen']),

@@ -32,7 +32,7 @@ def datasets_with_equal_content_are_independent(bench):
         [before] = documents(client, 'dataset', 'ls')
         client.add('--name', 'staging', tree)
         heading = client.run('status', 'production')[0].splitlines()[0]
-        expect(heading.endswith(' production'), 'the status is that of another dataset: %s', heading)
+        expect(heading.startswith('production is '), 'the status is that of another dataset: %s', heading)
         client.run('pin', 'add', '--name', 'staging', 'production@1')
         client.run('pin', 'add', first)
         note = client.run('pin', 'update', 'staging', '--expire-in', '1h')[1]

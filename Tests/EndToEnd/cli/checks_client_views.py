@@ -85,7 +85,7 @@ def terminals_use_one_vocabulary_and_keep_what_identifies_a_row(bench):
         expect_words(shown['outage'], 'Degraded. All data is readable, but some survives no failure.')
         for view, text in shown.items():
             expect(not re.search(r'(?i)\b(peer|host)s?\b', re.sub('`.*?`', '', text)), '%s shows: %s', view, text)
-        expect_words(client.run('health', status=PARTIAL)[0], 'peer p2 is down')
+        expect_words(client.run('health', status=PARTIAL)[0], 'server p2 is down')
 
 
 def start_server(bench, program=None):
@@ -119,7 +119,7 @@ def status_shows_a_team_its_own_state(bench):
     team = team_of_a_server(bench, daemon)
     expect_words(on_terminal(team, 'status'), 'Healthy. All your data is readable, and survives 1 disk.', 'more fit.',
                  'laboratory')
-    expect(team.run('status')[0].split()[:4] == ['OWNER', 'USED', 'REMOVED', 'QUOTA'], 'a pipe gets another form')
+    expect(team.run('status')[0].split() == on_terminal(team, 'status').split(), 'a pipe gets another form')
     team.run('status', '--wait', '1m')
     fail_a_disk(daemon)
     status = on_terminal(team, 'status')

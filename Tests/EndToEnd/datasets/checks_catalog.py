@@ -35,24 +35,7 @@ def a_version_is_judged_by_its_own_policy(bench):
         expect(health == ['degraded', 'healthy'], 'archive and scratch are %s', health)
 
 
-def cluster_version_2_resolves_names_but_has_no_catalog(bench):
-    daemon = bench.make_daemon(environment={'INGESTD_CLUSTER_MAX_VERSION': '2'}).start()
-    files = entries(dataset('old', 100))
-    root = add(daemon.api, files, name='scratch').root
-    expect(daemon.api.get_json('/resolve?ref=scratch')['root'] == root, 'the name does not resolve')
-    for path in ('/catalog', '/catalog/unknown', '/pins/scratch@1'):
-        answer = daemon.api.get(path)
-        expect(b'upgrade-required' in answer.body, '%s: %s', path, answer)
-
-    expect(daemon.api.request('DELETE', '/pins/scratch?keep-for=1h').status == 200, 'the pin was not removed')
-    add(daemon.api, files, name='archive')
-    answer = daemon.api.request('DELETE', '/pins/scratch?keep-for=none')
-    expect(answer.status != 200, 'deleting a removed name deleted the pin that has its root now')
-    expect(daemon.api.get_json('/pins/archive')['cid'] == root, 'the live pin is gone')
-
-
 CHECKS = [
     one_peer_applies_retention_for_the_cluster,
     a_version_is_judged_by_its_own_policy,
-    cluster_version_2_resolves_names_but_has_no_catalog,
 ]

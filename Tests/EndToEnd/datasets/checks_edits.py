@@ -107,18 +107,9 @@ def a_resumable_put_continues_after_a_crash(bench):
         expect(answer.json['cid'] == imported, 'the resumed put gave %s, not %s', answer.json['cid'], imported)
 
 
-def edits_need_cluster_version_3(bench):
-    with bench.daemon(environment={'INGESTD_CLUSTER_MAX_VERSION': '2'}) as daemon:
-        answers = [add(daemon.api, parts({'f': b'1'}), name='d', target='f').answer, daemon.api.get('/drafts'),
-                   daemon.api.request('POST', '/edits/remove?name=d&path=f')]
-        for answer in answers:
-            expect(b'upgrade-required' in answer.body, 'cluster version 2 responded with %s', answer)
-
-
 CHECKS = [
     curl_adds_files_to_a_dataset,
     concurrent_edits_of_a_stack_through_three_peers_all_succeed,
     an_erasure_coded_dataset_is_edited_with_its_policy,
     a_resumable_put_continues_after_a_crash,
-    edits_need_cluster_version_3,
 ]

@@ -108,23 +108,18 @@ def replicas_follow_updates_and_survive_a_plain_add(bench):
 
 def one_peer_holds_back_the_cluster_version(bench):
     setting = 'INGESTD_CLUSTER_MAX_VERSION'
-    with Cluster(bench, peers=2, environment={setting: '1'}) as cluster:
+    with Cluster(bench, peers=2, environment={setting: '9'}) as cluster:
         first, second = cluster.peers
         del first.environment[setting]
         first.restart()
         root = upload(first.api, b'A', name='data')
-        upload(first.api, b'A', name='data', batch='ignored')
-        error = add(first.api, [Entry('f', b'B')], name='data', if_version=1).error
-        expect(error and error['type'].endswith('upgrade-required'), 'a conditional add returned %s', error)
-        error = add(first.api, [Entry('f', b'A')]).error
-        expect(error and error['code'] == 409 and second.id in error['message'], 'a plain add returned %s', error)
         client = Client(bench, first.api)
-        message = client.run('pin', 'update', 'data', '--name', 'new', status=REFUSED)[1]
+        update = 'pin', 'update', 'data', '--name', 'new', '--replication', 'auto'
+        message = client.run(*update, status=REFUSED)[1]
         expect(second.id in message and first.id not in message, 'the wrong peers are named: %s', message)
-        del second.environment[setting]
+del second.environment[setting]
         second.restart()
-        client.run('pin', 'update', 'data', '--name', 'new')
-        upload(first.api, b'A')
+        client.run(*update)
         expect(second.pins()[root]['name'] == 'new', 'the pin is %s', second.pins())
 
 

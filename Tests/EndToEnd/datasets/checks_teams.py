@@ -85,21 +85,5 @@ def a_team_sees_its_own_state(bench):
     site.daemon.stop()
 
 
-@mark('ci')
-def released_programs_grant_nothing_for_a_read_only_pattern(bench):
-    if released_version() != 8:
-        raise CheckSkipped('INGEST_RELEASED_BIN does not have the last release without read-only patterns')
-    site = Site(bench, released_daemon())
-    admin = site.client(ADMIN)
-    admin.run('tokens', 'add', 'read,ingest', '--read-dataset', 'lab-*', status=REFUSED)
-    expect(not admin.run('tokens', 'ls', '--enc', 'json')[0], 'the released daemon has created a token')
-    site.daemon.stop()
-    for options in 'read,ingest read-dataset=a', 'read quota=1GiB read-dataset=a', 'read dataset=b read-dataset=a':
-        site.tokens.write_text(f'{ADMIN} admin\n{LAB} {options}\n')
-        output = site.daemon.ingestd('check-config', '--token-file', site.tokens, status=None)
-        expect('line 2' in output, 'the released daemon reports %s', output)
-
-
 CHECKS = [
-    a_team_sees_its_own_state,
-    released_programs_grant_nothing_for_a_read_only_pattern]
+    a_team_sees_its_own_state]

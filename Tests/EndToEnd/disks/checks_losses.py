@@ -70,8 +70,6 @@ def a_recovery_keeps_the_readable_files_of_a_damaged_dataset(bench):
 @mark('full', release_build=True)
 def indexes_of_several_files_are_recovered_from_the_disks_of_a_release(bench):
     """Both have three files of equal lengths, and the second boundary is in the skeleton."""
-    if released_version() < 4:
-        raise CheckSkipped('INGEST_RELEASED_BIN has a release without disks')
     daemon = Server(bench, 3, '--erasure', '2+1', environment=SETTINGS, program=released_daemon())
     daemon.start().expect_disks()
     roots = {

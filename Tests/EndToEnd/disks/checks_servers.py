@@ -239,14 +239,11 @@ def an_upload_to_disks_resumes_after_a_crash(bench):
 
 
 @mark('ci')
-def disks_wait_for_the_cluster_version_and_serve_without_quorum(bench):
-    with Servers(bench, peers=1, disks=0, environment={'INGESTD_CLUSTER_MAX_VERSION': '3'}) as cluster:
+def disks_serve_without_quorum(bench):
+    with Servers(bench, peers=1, disks=0) as cluster:
         old, = cluster.peers
         new = cluster.make_peer('p1', disks=2, environment=QUICK_PROBES)
         cluster.peers.append(new.start())
-        expect(not any(disk.id in new.listed_disks() for disk in new.disks), 'disks are attached before version 4')
-        del old.environment['INGESTD_CLUSTER_MAX_VERSION']
-        old.restart()
         expect_newest_version(new)
         new.expect_disks()
         expect(new.id not in new.listed_disks(), 'the data directory stores shards')
@@ -293,7 +290,7 @@ CHECKS = [
     swapped_and_foreign_disks_are_told_apart,
     an_emptied_disk_is_filled_again,
     an_upload_to_disks_resumes_after_a_crash,
-    disks_wait_for_the_cluster_version_and_serve_without_quorum,
+    disks_serve_without_quorum,
     a_restore_lists_the_disks_that_a_cluster_peer_has_gained,
     a_daemon_exits_when_its_data_directory_vanishes,
 ]

@@ -187,8 +187,7 @@ def merge_cluster(bench, hosts, program):
         cluster.peers.append(peer)
     kept, merged = cluster.peers[:hosts], cluster.peers[hosts:]
     with cluster:
-        # A host has one vote from cluster version 4 on.
-        cluster.expect_voters(3 if hosts < 3 or program == bench.options.daemon or released_version() >= 4 else 5)
+        cluster.expect_voters(3)
         datasets = {}
         for options in [copies(2), *[{'erasure': '2+1'}] * (hosts >= 3)]:
             files = dataset(str(options), 4 * MIB, 1000)

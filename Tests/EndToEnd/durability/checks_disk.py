@@ -282,20 +282,20 @@ def debug_daemon(bench):
     return program
 
 
-def run(program, directory, fault=None, roots=None, lie=None, then=None, is_long=False, version=None):
+def run(program, directory, fault=None, roots=None, lie=None, then=None, is_long=False, has_journal=True):
     """One ingest with one fault; the names of all changes of the disk, and the ingest.
 
     `lie`: what the disk only says that it has synchronised. `then`: what happens when the daemon has been
     started again: a fault, and whether the upload goes on before. `is_long`: with a start in the middle, and with
-    what is beyond limits. `version`: the highest cluster version."""
+    what is beyond limits. Without `has_journal`, each file is synced by itself."""
     data, undo, log = directory / 'data', directory / 'undo', directory / 'points'
     undo.mkdir(parents=True)
     sites = directory / 'sites'
     environment = {
         **(LIMITS if is_long else {}), **journal.NO_CHECKPOINTS, 'INGESTD_DISK_ROOT': str(data),
         'INGESTD_DISK_UNDO': str(undo), 'INGESTD_DISK_POINTS': str(log), 'INGESTD_DISK_SITES': str(sites)}
-    if version:
-        environment['INGESTD_CLUSTER_MAX_VERSION'] = str(version)
+    if not has_journal:
+        environment['INGESTD_LIMIT_JOURNALED_FILE'] = '-1'
     if fault:
         environment['INGESTD_DISK_FAULT'] = '%s@%s' % fault
     if lie:
@@ -468,7 +468,7 @@ def each_synchronisation_that_is_left_out_loses_something(bench):
     """What the check above is worth: it finds a single fsync that is missing."""
     program = debug_daemon(bench)
     # Every file is then synced by itself. checks_journal.py leaves out the syncs of the journal and its checkpoints.
-    points, ingest = run(program, bench.directory / 'without', version=3)
+    points, ingest = run(program, bench.directory / 'without', has_journal=False)
     lies = sorted({point.rsplit(' ', 1)[0] for point in points if point.startswith('synchronize ')})
     # The clock reading is not acknowledged to a client.
     lies = [lie for lie in lies if not lie.startswith('synchronize /clock')]
@@ -480,7 +480,7 @@ def each_synchronisation_that_is_left_out_loses_something(bench):
 
     def loses(number, lie, fault):
         try:
-            run(program, bench.directory / ('lie-%d' % number), fault, ingest.roots, lie, version=3)
+            run(program, bench.directory / ('lie-%d' % number), fault, ingest.roots, lie, has_journal=False)
         except Lost:
             return True
         except CheckFailed:

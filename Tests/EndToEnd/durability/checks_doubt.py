@@ -118,7 +118,7 @@ def recover(cluster, backup):
 def a_recovered_cluster_names_newer_versions_and_deletes_only_on_request(bench):
     backup = bench.directory / 'backup'
     # A recovery must not depend on the newest cluster version.
-    with VotingCluster(bench, peers=2, environment=PROMPT | {'INGESTD_CLUSTER_MAX_VERSION': '3'}) as cluster:
+    with VotingCluster(bench, peers=2, environment=PROMPT | {'INGESTD_CLUSTER_MAX_VERSION': '9'}) as cluster:
         first, second = cluster.peers
         unwanted = add_version(first, 'unwanted', name='', replication=2)
         add_version(first, 'first', replication=2)

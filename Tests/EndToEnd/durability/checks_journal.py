@@ -172,12 +172,11 @@ def a_clean_stop_leaves_durable_ordinary_files(bench):
 
 
 @expects_errors(ANY_ERROR)
-def the_journal_is_cleared_without_a_stop_and_unused_before_version_4(bench):
-    for version in 3, 4:
-        with bench.daemon(environment={'INGESTD_CLUSTER_MAX_VERSION': str(version)}) as daemon:
-            expect(add(daemon.api, [Entry('file', b'content')]).root, 'the upload failed')
-            expect((daemon.directory / 'journal').exists() == (version == 4), 'the journal at version %d', version)
-            eventually(lambda: not journal.entries(daemon.directory), 'the journal has entries')
+def the_journal_is_cleared_without_a_stop(bench):
+    with bench.daemon() as daemon:
+        expect(add(daemon.api, [Entry('file', b'content')]).root, 'the upload failed')
+        expect((daemon.directory / 'journal').exists(), 'the upload did not use the journal')
+        eventually(lambda: not journal.entries(daemon.directory), 'the journal has entries')
 
 
 CHECKS = [
@@ -185,5 +184,5 @@ CHECKS = [
     a_rebuild_replays_its_own_and_collected_journals,
     a_power_cut_at_any_step_of_a_replay_loses_nothing,
     a_clean_stop_leaves_durable_ordinary_files,
-    the_journal_is_cleared_without_a_stop_and_unused_before_version_4,
+    the_journal_is_cleared_without_a_stop,
 ]

@@ -29,7 +29,7 @@ def a_changed_host_label_is_reported_and_repaired(bench):
         spare.restart()
         client = Client(bench, api)
         status, _ = client.run('status', root, '--wait', '60s')
-        expect('survives: 1 host failure' in status, 'the status is %s', status)
+        expect('1 server' in status, 'the status is %s', status)
         why, _ = client.run('shards', 'why', table['shards'][0]['cid'])
         expect(why.startswith('moved from p') and 'requested allocations' not in why, 'the explanation is %s', why)
         eventually(lambda: sum(len(peer.shard_paths) for peer in holders) == 1, 'the surplus replica stays')

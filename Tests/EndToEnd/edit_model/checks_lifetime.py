@@ -67,18 +67,9 @@ class Lifetime:
         self.sequence.perform(self._recoveries.back_up)
 
     def upgrade(self):
-        """Ages the release, but avoids the faults of 0.4.0: an import breaks its snapshots, a tag undoes later
-        writes, and a mirror omits committed tags."""
-        teams = self._teams
-        faulty = (
-            teams.import_directory, teams.import_bucket, teams.import_over_object, teams.tag_committed_object,
-            teams.mirror_and_back)
-        steps = [step for step in self._ordinary if step not in faulty or released_version() >= 5]
-        if released_version() < 8:
-            steps.remove(teams.upload_in_one_request)
-        service = self.sequence.comparison.service
-        service.orders_writes = released_version() >= 10
-        for step in self._random.choices(steps, [self._ordinary[step] for step in steps], k=RELEASE_STEP_COUNT):
+        """Ages the release, and upgrades it."""
+        self.sequence.comparison.service.orders_writes = False
+        for step in self._random.choices([*self._ordinary], [*self._ordinary.values()], k=RELEASE_STEP_COUNT):
             self.sequence.perform(step)
         self.sequence.perform(self._healed(self._maintenance.upgrade))
         self.sequence.comparison.begin_ordering()
@@ -145,8 +136,6 @@ def an_ageing_installation_agrees_with_its_model(bench):
 @expects_errors(CORRUPTION, DISK_FAULTS)
 @mark('full', release_build=True, timeout=3600)
 def an_installation_of_the_previous_release_is_upgraded_and_ages(bench):
-    if released_version() < 4:
-        raise CheckSkipped('INGEST_RELEASED_BIN has a release without disks')
     _run(bench, released_daemon())
 
 

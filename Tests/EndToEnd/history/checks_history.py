@@ -82,8 +82,6 @@ def the_history_of_a_cluster_is_linearizable(bench):
 @expects_errors(CORRUPTION, DISK_FAULTS, FAILED_REQUESTS)
 @mark('full')
 def the_history_of_a_cluster_with_a_released_peer_is_linearizable(bench):
-    if released_version() < 8:
-        raise CheckSkipped('INGEST_RELEASED_BIN has a release before 0.8.0')
     with sites.three_peers(bench, has_released_peer=True) as site:
         expect(run_history(bench, site).forwarded_count, 'no write was forwarded')
 

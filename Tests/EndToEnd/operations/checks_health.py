@@ -27,9 +27,9 @@ def an_unreadable_root_is_reported_everywhere(bench):
         pair = cluster.add(dataset('pair', MIB), name='pair', **copies(2))
         expect(not survivor.api.get_lines('/pins?filter=error'), 'healthy pins are listed as errors')
         victim.kill()
-        expect_words(client.run('status', lost, status=PARTIAL)[0], 'cluster_error', 'health: unavailable')
+        expect_words(client.run('status', lost, status=PARTIAL)[0], 'is unavailable')
         client.run('status', 'photos', '--enc', 'json', status=PARTIAL)
-        expect_words(client.run('status', 'pair')[0], 'health: degraded')
+        expect_words(client.run('status', 'pair')[0], 'pair is degraded')
         expect_words(client.run('shards', 'photos')[0], ' lost')
         found = {pin['cid']: pin['health'] for pin in survivor.api.get_lines('/pins')}
         expect(found == {lost: 'unavailable', safe: 'healthy', pair: 'degraded'}, '/pins lists %s', found)
@@ -40,7 +40,7 @@ def an_unreadable_root_is_reported_everywhere(bench):
         expect_words(client.run('health', 'metrics')[0], 'ingestd_roots_by_health{state="unavailable"} 1\n')
         expect_words(client.run('peers', 'safe-to-stop', survivor.id, status=PARTIAL)[0], f'{pair} (pair)')
         cluster.start()
-        expect_words(client.run('status', 'photos', '--wait', '1m')[0], 'health: healthy')
+        expect_words(client.run('status', 'photos', '--wait', '1m')[0], 'photos is healthy')
 
 
 def a_stalled_drain_names_its_roots(bench):

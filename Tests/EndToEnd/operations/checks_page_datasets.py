@@ -177,16 +177,6 @@ def a_nearly_full_peer_stands_out(bench):
 
 
 @mark('full')
-def the_web_ui_lists_pins_before_cluster_version_3(bench):
-    with bench.daemon(environment={'INGESTD_CLUSTER_MAX_VERSION': '2'}) as daemon, open_browser(bench) as page:
-        add_version(daemon.api, 'photos', {'a.jpg': b'a'})
-        page.open(daemon.api.url + '/ui/')
-        page.click('#pins td a')
-        page.expect_text('#dataset-page', 'photos', 'a.jpg')
-        page.expect_no_complaints('/catalog')
-
-
-@mark('full')
 def long_lists_and_comparisons_come_in_pages(bench):
     with bench.daemon() as daemon, open_browser(bench) as page:
         api = daemon.api
@@ -214,5 +204,4 @@ def long_lists_and_comparisons_come_in_pages(bench):
 
 CHECKS = [
     a_dataset_page_shows_versions_changes_drafts_and_policy, snippets_read_the_selected_version,
-    a_restricted_token_browses_its_datasets_and_cannot_upload_into_others, a_nearly_full_peer_stands_out,
-    the_web_ui_lists_pins_before_cluster_version_3, long_lists_and_comparisons_come_in_pages]
+    a_restricted_token_browses_its_datasets_and_cannot_upload_into_others, a_nearly_full_peer_stands_out, long_lists_and_comparisons_come_in_pages]

@@ -266,9 +266,6 @@ def a_released_installation_rotates_after_its_upgrade(bench):
             writes.write()
             server.stop()
             server.program = str(bench.options.daemon)
-            if released_version() < 6:
-                refusal = server.ingestd('secret', 'add', rotation.new_secret, status=None)
-                expect('cluster version 6' in refusal, 'before the upgrade: %s', refusal)
             start_all(cluster)
         expect_newest_version(cluster.peers[0])
         writes.expect_stored()

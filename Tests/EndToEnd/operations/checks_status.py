@@ -59,7 +59,7 @@ def fragments_and_tolerated_failures_are_reported_everywhere(bench):
         pin = first.api.request('POST', '/pins/set?update=true&erasure=2+1').json
         expect(pin.get('erasure') == '2+1', 'the updated pin is %s', pin)
         tolerance = '1 host failure, 0 zone failures'
-        expect_words(client.run('status', 'set', '--wait', '1m')[0], 'erasure code: 2+1', 'healthy', tolerance)
+        expect_words(client.run('status', 'set', '--wait', '1m')[0], 'erasure code 2+1', 'healthy', '1 server')
         shard, = first.api.get_json('/shards/set')['shards']
         expect([holder.get('fragment') for holder in shard['peers']] == [0, 1, 2], 'the shard is %s', shard)
         expect_words(client.run('shards', 'set')[0], '#0 p', '#2 p', tolerance)
@@ -72,7 +72,7 @@ def fragments_and_tolerated_failures_are_reported_everywhere(bench):
         expect_words(report, 'would be unreadable: 0', 'would be refused: erasure 2+1', 'dataset set')
 
         cluster.peers[2].kill()
-        expect_words(client.run('status', 'set')[0], 'degraded', '0 host failures')
+        expect_words(client.run('status', 'set')[0], 'degraded', 'no failure')
         expect_words(client.run('peers', 'safe-to-stop', 'p1', status=PARTIAL)[0], '(set)')
         cluster.peers[1].kill()
         expect_words(client.run('status', 'set', status=PARTIAL)[0], 'unavailable')

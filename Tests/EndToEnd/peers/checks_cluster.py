@@ -746,7 +746,7 @@ def a_removed_peer_keeps_its_files_while_their_shards_lack_copies(bench):
         cluster.start()
         expect_in_time(lambda: None if all(len(peers) == 2 for peers in cluster.allocations().values()) else 'copies lack')
         cluster.expect_reads(root, files)
-        expect_in_time(lambda: None if copies_told(Client(bench, kept.api), root)[1] == 0 else 'a copy stays damaged')
+        expect_in_time(lambda: None if copies_told(kept.api, root)[1] == 0 else 'a copy stays damaged')
 
 
 @expects_errors(CORRUPTION)
@@ -839,19 +839,15 @@ def expect_live_copies(cluster, number):
     expect_in_time(find)
 
 
-def status_summary(client, *roots):
-    return client.run('status', *roots, status=(DONE, PARTIAL))[0].splitlines()[-1]
+def copies_told(api, root):
+    """Shards, those with too few copies and those with more than asked for."""
+    counts = api.get_json('/datasets/' + root)['shards']
+    return counts['total'], counts['under_replicated'], counts['over_replicated']
 
 
-def copies_told(client, root):
-    """Shards, those with too few copies and those with more than asked for, as `ingest-cli status` tells them."""
-    return tuple(map(int, re.findall(r'\d+', status_summary(client, root))))
-
-
-def expect_copies_told(client, root, *wanted):
-    found = copies_told(client, root)
+def expect_copies_told(api, root, *wanted):
+    found = copies_told(api, root)
     expect(found == wanted, 'status of %s tells %s, not %s', root, found, wanted)
-    expect(status_summary(client) == status_summary(client, root), 'all have others')
 
 
 def shards_of_a_lost_peer_get_new_copies_after_the_grace_period(bench):
@@ -861,13 +857,13 @@ def shards_of_a_lost_peer_get_new_copies_after_the_grace_period(bench):
         cluster.expect_agreement()
         before = cluster.peers[2].shard_files()
         expect(before, 'peer 2 holds nothing')
-        client, count = Client(bench, cluster.peers[0].api), len(cluster.allocations())
-        expect_copies_told(client, root, count, 0, 0)
+        api, count = cluster.peers[0].api, len(cluster.allocations())
+        expect_copies_told(api, root, count, 0, 0)
         cluster.peers[2].kill()
         seen = set()
 
         def is_whole_again():
-            seen.add(copies_told(client, root))
+            seen.add(copies_told(api, root))
             return (count, 0, 0) in seen and any(under for _, under, _ in seen)
         eventually(is_whole_again, 'status does not tell of shards with too few copies')
         expect_live_copies(cluster, 2)
@@ -881,7 +877,7 @@ def shards_of_a_lost_peer_get_new_copies_after_the_grace_period(bench):
         cluster.start()
         cluster.expect_agreement()
         expect(cluster.peers[2].shard_files() == before, 'the copies of the peer that came back have changed')
-        expect_copies_told(Client(bench, cluster.peers[0].api), root, count, 0, len(before))
+        expect_copies_told(cluster.peers[0].api, root, count, 0, len(before))
         cluster.peers[2].unpin(root)
         cluster.expect_empty()
         bench.note = '%d shards' % len(before)
@@ -1040,12 +1036,12 @@ def status_waits_for_copies_and_tells_by_its_exit_code_whether_they_came(bench):
         root = cluster.add(dataset('waited for', 5 * MIB), name='waited for', **copies(2))
         client, count = Client(bench, first.api), len(cluster.allocations())
         told = client.run('status', '--wait', '1m', root)[0]
-        expect('0 under-replicated' in told, 'it says %s', told)
+        expect('is healthy' in told, 'it says %s', told)
         expect('\n%s\n' % ('■' * count) in client.run('shards', '--map')[0], 'the picture is another one')
         second.kill()
         expect_in_time(lambda: None if 'down' in first.states().values() else 'nobody is down')
         told, error = client.run('status', '--wait', '1s', root, status=PARTIAL)
-        expect('%d under-replicated' % count in told and 'under-replicated' in error, 'it says %s %s', told, error)
+        expect('is degraded' in told and '%d shards still under-replicated' % count in error, 'it says %s %s', told, error)
         expect('\n%s\n' % ('▲' * count) in client.run('shards', '--map', root)[0], 'the picture is another one')
         waiting = client.start('status', '--wait', '5m', root)
         second.start()
@@ -1061,7 +1057,7 @@ def a_peer_that_others_cannot_call_is_named(bench):
         errors = {member['peername']: member['error'] for member in cluster.peers[0].api.get_lines('/peers')}
         expect(errors['apart'] and not errors['p0'], 'the peers are listed with %s', errors)
         told = client.health()
-        expect('peer apart is unreachable from p0' in told, 'health says: %s', told)
+        expect('server apart is unreachable from p0' in told, 'health says: %s', told)
         expect(re.search(r'apart.* unreachable ', client.run('peers')[0]), 'the list does not tell')
         # The other one can.
         errors = [member['error'] for member in apart.api.get_lines('/peers')]

@@ -11,6 +11,8 @@ import time
 
 import archives
 from catalog import mark
+from durability.checks_damage import forget_state
+from durability.checks_restore import run
 from durability.checks_disk import PARTIAL_UPLOAD, debug_daemon
 from client import Client
 from cluster import MIB, Cluster, copies, dataset, entries
@@ -21,7 +23,6 @@ from wire import Exchange
 
 FAST = {'INGESTD_TIMERS_REPAIR': '1s', 'INGESTD_TIMERS_REPAIR_RETRY': '1s', 'INGESTD_TIMERS_CONNECT': '20s'}
 NO_REPAIR = {'INGESTD_TIMERS_REPAIR': '1h', 'INGESTD_TIMERS_CONNECT': '20s'}
-VERSION_1 = {'INGESTD_CLUSTER_MAX_VERSION': '1'}
 PARTIAL = 3
 
 
@@ -175,6 +176,14 @@ def a_lost_or_corrupt_index_is_rebuilt_and_yields_no_wrong_bytes(bench):
             expect_tree(daemon, root, files)
 
 
+def forget_indexes(daemon):
+    """Leaves a stopped daemon with layouts that have no index, like those of release 0.1.0."""
+    for path in daemon.index_paths:
+        path.unlink()
+    forget_state(daemon)
+    run(daemon, 'rebuild')
+
+
 @mark('full')
 def backfill_builds_the_index_that_an_upload_would(bench):
     def upload_all(daemon):
@@ -184,10 +193,9 @@ def backfill_builds_the_index_that_an_upload_would(bench):
     with bench.daemon() as daemon:
         upload_all(daemon)
         wanted = index_cids(daemon)
-    with bench.daemon(environment=VERSION_1) as old:
-        upload_all(old)
-        expect(len(wanted) == 3 and not old.index_paths, 'only cluster version 2 has indexes')
-    with bench.daemon(directory=old.directory, environment=FAST) as daemon:
+    expect(len(wanted) == 3, 'the uploads have %d indexes', len(wanted))
+    forget_indexes(daemon)
+    with bench.daemon(directory=daemon.directory, environment=FAST) as daemon:
         eventually(lambda: index_cids(daemon) == wanted, 'the backfill built other indexes, or none')
 
 
@@ -213,8 +221,9 @@ def a_disk_fault_during_a_backfill_is_retried(bench):
         daemon.stop()
 
     files = tree('faults')
-    with bench.daemon(environment=VERSION_1) as old:
+    with bench.daemon() as old:
         root = upload(old, files)
+    forget_indexes(old)
     daemon, read_points = start_copy('healthy')
     at_start = len(read_points())
     expect_index(daemon)

@@ -92,8 +92,6 @@ def an_unchanged_sync_makes_no_further_version(bench):
 
 @mark('full')
 def amendments_are_mirrored_from_and_to_the_release(bench):
-    if released_version() < 5:
-        raise CheckSkipped('INGEST_RELEASED_BIN has a release that does not mirror amendments')
     for side in 0, 1:
         listeners = [listening(), listening()]
         daemons = [bench.make_daemon(environment=environment) for environment, _ in listeners]

@@ -1,5 +1,6 @@
 """Compatibility with earlier releases: their data directories, and their daemons beside this one."""
 import datetime
+import json
 import os
 import pathlib
 import re
@@ -19,7 +20,7 @@ from datasets.checks_edits import put
 from durability.checks_restore import run
 from client import Client
 from cluster import Cluster, VotingCluster, copies, dataset, entries, expect_in_time
-from cluster_version import NEWEST_VERSION, RELEASES, active_version, expect_newest_version
+from cluster_version import NEWEST_VERSION, OLDEST_SERVED_VERSION, RELEASES, active_version, expect_newest_version
 from daemon import CheckSkipped, InputMissing, eventually, expect, is_index
 from forms import add
 from release_fixtures import (
@@ -32,9 +33,8 @@ HOLD_BACK = 'INGESTD_CLUSTER_MAX_VERSION'
 # Those whose fixtures store shards in the data directory.
 RELEASES_WITHOUT_DISKS = [release for release, version in RELEASES.items() if version < 4]
 RELEASES_WITH_DISKS = [release for release in RELEASES if release not in RELEASES_WITHOUT_DISKS]
-# The formats of the root records at each cluster version. Format 5 describes a layer or a write to a draft, and
-# format 6 a root with many claims or one of those.
-RECORD_FORMATS = {1: {2}, 2: {3}, 3: {4, 5}} | dict.fromkeys(range(4, 11), {4, 5, 6})
+# Format 5 describes a layer or a write to a draft, and format 6 a root with many claims or one of those.
+RECORD_FORMATS = {4, 5, 6}
 
 
 def record_formats(daemons):
@@ -46,15 +46,15 @@ def record_formats(daemons):
         return record_formats(daemons)
 
 
-def has_records_of(version, daemons):
+def has_current_records(daemons):
     formats = record_formats(daemons)
-    return formats and formats <= RECORD_FORMATS[version]
+    return formats and formats <= RECORD_FORMATS
 
 
 def expect_activated(daemons):
     for daemon in daemons:
         expect_newest_version(daemon)
-    eventually(lambda: has_records_of(NEWEST_VERSION, daemons), 'the root records are not upgraded')
+    eventually(lambda: has_current_records(daemons), 'the root records are not upgraded')
 
 
 def migrated_versions(manifest):
@@ -150,20 +150,22 @@ def a_released_standalone_directory_is_restored_and_rebuilt(bench):
 
 def restore_and_rebuild(bench, release):
     daemon, manifest = standalone_fixture(bench, release)
-    version, backup = RELEASES[release], bench.directory / f'backup-{release}'
-    daemon.environment[HOLD_BACK] = str(version)
+    backup = bench.directory / f'backup-{release}'
     run(daemon, 'backup', backup)
     forget_state(daemon)
     run(daemon, 'restore', backup)
-    expect_usable(bench, [daemon.start()], manifest)
-    before = recorded_pins(daemon)
+    restored = recorded_pins(daemon.start())
+    expect_usable(bench, [daemon], manifest)
     daemon.stop()
+
+    daemon, _ = standalone_fixture(bench, release)
     forget_state(daemon)
     run(daemon, 'rebuild')
-    after = recorded_pins(daemon.start())
-    expect(after == before, 'the pins are %s, expected %s', after, before)
+    version = json.loads(run(daemon, 'state', 'check'))['cluster_version']
+    expect(version == NEWEST_VERSION, 'the rebuilt state has cluster version %d', version)
+    rebuilt = recorded_pins(daemon.start())
+    expect(restored.items() <= rebuilt.items(), 'the pins are %s, expected %s', rebuilt, restored)
     daemon.stop()
-    expect(has_records_of(version, [daemon]), 'version %d wrote a new record format', version)
 
 
 @mark('ci')
@@ -333,17 +335,16 @@ def released_daemon():
 
 
 def released_version():
-    """The highest cluster version of the released daemon."""
+    """The highest cluster version of the released daemon. Only the previous release can run beside this one."""
     release = subprocess.check_output([released_daemon(), '--version'], text=True).split()[-1]
-    expect(release in RELEASES, 'INGEST_RELEASED_BIN has release %s, expected one of %s', release, list(RELEASES))
-    return RELEASES[release]
+    expect(RELEASES.get(release) == OLDEST_SERVED_VERSION, 'INGEST_RELEASED_BIN has release %s', release)
+return RELEASES[release]
 
 
 def configure_as_released(bench, daemons):
-    """Configures daemons that have not started yet to run the release, with tokens and, if it has that, with S3."""
+    """Configures daemons that have not started yet to run the release, with tokens and S3."""
     require_tokens(bench, daemons)
-    if released_version() >= 3:
-        serve_s3(daemons)
+    serve_s3(daemons)
     for daemon in daemons:
         daemon.program = released_daemon()
 
@@ -368,8 +369,6 @@ def switch(daemon, program, hold_back=False):
 
 def expect_release_refuses(daemon):
     switch(daemon, released_daemon())
-    if released_version() == NEWEST_VERSION:
-        return
     shards = daemon.names('shards')
     daemon.spawn()
     expect(daemon.wait() != 0, 'the release accepted the state of a newer cluster version')
@@ -383,8 +382,7 @@ def a_held_back_standalone_peer_can_be_downgraded(bench):
     configure_as_released(bench, [daemon])
     switch(daemon.start(), bench.options.daemon, hold_back=True)
     manifest = populate([daemon.start()])
-    if released_version() >= 3:
-        add_datasets(bench, [daemon], manifest)
+    add_datasets(bench, [daemon], manifest)
     switch(daemon, released)
     daemon.start()
     for path, saved in manifest['listings'].items():
@@ -400,7 +398,7 @@ def a_held_back_standalone_peer_can_be_downgraded(bench):
 
 
 def edit_through_each(peers, stage):
-    """Performs the operations whose rules differ between cluster versions 3 and 4."""
+    """Writes, updates, renames and removes a dataset through each peer."""
     for number, peer in enumerate(peers):
         api, name = peer.api, f'{stage}-{number}'.replace(' ', '-')
         put(api, {'first': b'first'}, name='edited', target='/')
@@ -431,19 +429,14 @@ def a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer(bench):
             root = cluster.add(files, through=number, **copies(2))
             cluster.expect_reads(root, files)
         expect(active_version(first) == version, '%s: the cluster version is %d', stage, active_version(first))
-        if version == 1:
-            answer = first.api.request('POST', f'/pins/{root}?update=true&name=early')
-            expect(answer.status >= 400 and b'p2' in answer.body, '%s: an update returned %s', stage, answer)
-        if version >= 3:
-            edit_through_each(cluster.peers, stage)
+edit_through_each(cluster.peers, stage)
         expect_in_time(cluster.digest_disagreement)
-        expect(has_records_of(version, cluster.peers), '%s: a new record format was written', stage)
+        expect(has_current_records(cluster.peers), '%s: a new record format was written', stage)
 
     with cluster:
         cluster.expect_voters(3)
         manifest = populate(cluster.peers)
-        if version >= 3:
-            add_datasets(bench, cluster.peers, manifest)
+        add_datasets(bench, cluster.peers, manifest)
         restart(first, current)
         expect_listings(first, manifest)
         restart(second, current)
@@ -474,29 +467,21 @@ def roots_of(daemon):
     return [version['root'] for version in daemon.api.get_lines('/datasets?name=data')]
 
 
-def skip_before_release_0_2():
-    if released_version() < 2:
-        raise CheckSkipped('this release has no versions')
-
-
 @mark('full')
 def the_released_client_adds_lists_gets_prunes_and_mirrors(bench):
-    skip_before_release_0_2()
     with bench.daemon() as daemon, bench.daemon() as copy:
         client, urls = Client(bench, daemon.api), (daemon.api.url, copy.api.url)
         client.program = pathlib.Path(released_daemon()).with_name('ingest-cli')
         first, tagged, old, _ = (add_version(client, bench.directory / 'tree', text) for text in ('a', 'b', 'c', 'a'))
         call(daemon.api, 'PUT', '/catalog/data/tags/paper', version=2)
         listing = client.run('versions', 'data')[0]
-        # The client of release 0.2.0 lists and mirrors each root once.
-        has_numbers = released_version() >= 3
-        wanted = [first, old, tagged] + [first] * has_numbers
+        wanted = [first, old, tagged, first]
         expect(re.findall(f'{first}|{tagged}|{old}', listing) == wanted, 'the versions are:\n%s', listing)
         expect('f' in client.run('ls', 'data')[0].split(), 'the file is not listed')
         client.run('get', 'data', '-o', bench.directory / 'copy')
         expect((bench.directory / 'copy/f').read_text() == 'a', 'get returned another version')
         client.run('receipt', 'get', 'data')
-        copied = {first: 'updated' if has_numbers else 'copied', tagged: 'copied', old: 'copied'}
+        copied = {first: 'updated', tagged: 'copied', old: 'copied'}
         for actions in copied, dict.fromkeys(copied, 'unchanged'):
             found = mirror(client, *urls)
             expect(found == actions, 'expected %s, got %s', actions, found)
@@ -507,7 +492,6 @@ def the_released_client_adds_lists_gets_prunes_and_mirrors(bench):
 
 @mark('full')
 def a_mirror_follows_a_rollback_from_and_to_the_release(bench):
-    skip_before_release_0_2()
     for side in (0, 1):
         daemons = [bench.make_daemon(), bench.make_daemon()]
         daemons[side].program = released_daemon()

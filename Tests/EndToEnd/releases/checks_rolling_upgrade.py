@@ -34,9 +34,7 @@ class Load:
         self._cluster, self._faults, self._stop = cluster, [], threading.Event()
         # Odd while a peer is stopping or starting.
         self._phase = 0
-        self._operations = {'uploads': self._keep, 'reads': self._read, 'removals': self._remove}
-        if released_version() >= 3:
-            self._operations['edits'] = self._edit
+        self._operations = {'uploads': self._keep, 'reads': self._read, 'removals': self._remove, 'edits': self._edit}
         self._threads = [
             threading.Thread(target=self._repeat, args=(kind, random.Random(bench.random.getrandbits(64))))
             for kind in ('uploads', *self._operations)]

@@ -59,8 +59,6 @@ def released_single_replicas_come_to_survive_a_server(bench):
 
 @mark('full')
 def a_released_cluster_with_single_replicas_is_upgraded_and_survives_a_server(bench):
-    if released_version() != RELEASES[RELEASE]:
-        raise CheckSkipped(f'INGEST_RELEASED_BIN has another release than {RELEASE}')
     cluster = VotingCluster(bench)
     for peer in cluster.peers:
         peer.program = released_daemon()

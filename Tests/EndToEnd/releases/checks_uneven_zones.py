@@ -3,7 +3,7 @@
 from catalog import mark
 from client import Client
 from cluster import MIB, expect_in_time
-from cluster_version import RELEASES, active_version, expect_newest_version
+from cluster_version import active_version, expect_newest_version
 from daemon import CheckSkipped, eventually, expect
 from datasets.checks_edits import put
 from disks.servers import Servers
@@ -13,7 +13,7 @@ from protection.surveys import Watch, expect_tolerance
 from release_fixtures import unpack
 from release_servers import run_ingestd
 from releases import uneven_zones
-from releases.checks_release import HOLD_BACK, released_daemon, released_version, switch
+from releases.checks_release import released_daemon, released_version, switch
 from releases.uneven_zones import duplicated, list_files
 from standing import DISK_FAULTS, expects_errors
 from protection.tolerances import Tolerance
@@ -57,36 +57,25 @@ def a_released_cluster_finishes_its_moves_and_comes_to_survive_a_zone(bench):
     roots, saved, first, last = manifest['roots'], manifest['files'], cluster.peers[0], cluster.peers[-1]
     for peer in cluster.peers:
         run_ingestd(peer, 'state', 'check')
-    last.environment[HOLD_BACK] = str(RELEASES['0.8.0'])
     with cluster:
         uneven_zones.expect_disks_up(cluster)
         with watch(cluster):
-            await_health(cluster)
-            expect_fixture_reads(first, roots)
-            held_back, moved = list_files(first.api), duplicated(saved['moving'])
-            targets = {disk['id'] for disk in first.api.get_lines('/disks') if disk['peer'] == last.id}
-            kept = [[cid, disk] for cid, disk in saved['moving'] if cid not in moved or disk in targets]
-            expect(held_back == saved | {'moving': kept}, 'the files are %s, expected %s', held_back, kept)
-            expect(active_version(first) == RELEASES['0.8.0'], 'the cluster version is not held back')
-
-            del last.environment[HOLD_BACK]
-            last.restart()
             expect_newest_version(first)
-            uneven_zones.expect_disks_up(cluster)
             await_health(cluster)
             expect_tolerance(first.api, roots['wide'], Tolerance(disks=4, servers=1, zones=1))
-            activated = list_files(first.api)
-            for name in 'moving', 'replicated':
-                expect(activated[name] == held_back[name], 'the activation has moved files of %s', name)
-            expect_fixture_reads(last, roots)
+            found, moved = list_files(first.api), duplicated(saved['moving'])
+            targets = {disk['id'] for disk in first.api.get_lines('/disks') if disk['peer'] == last.id}
+            kept = [[cid, disk] for cid, disk in saved['moving'] if cid not in moved or disk in targets]
+            expect(found['moving'] == kept, 'the files are %s, expected %s', found['moving'], kept)
+            expect(found['replicated'] == saved['replicated'], 'the upgrade has moved replicas')
+            expect_fixture_reads(first, roots)
+expect_fixture_reads(last, roots)
 
 
 @expects_errors(DISK_FAULTS)
 @mark('full')
 def mixed_peers_agree_across_a_rebalance_and_drains(bench):
     """Released peers may weaken data or leave both copies of a move. That must be repaired after the upgrade."""
-    if released_version() < 4:
-        raise CheckSkipped('INGEST_RELEASED_BIN has a release without disks')
     settings = {'INGESTD_TIMERS_REPAIR': '500ms', 'INGESTD_TIMERS_LIVENESS': '1s', 'INGESTD_TIMERS_CAPACITY': '2s'}
     # Each release plans its own moves, and a released peer waits for ever for a move that a newer one withholds.
     # The released peers are therefore the fullest, so that their plans begin with their own moves.

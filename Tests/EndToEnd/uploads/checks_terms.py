@@ -156,16 +156,13 @@ def an_add_in_streams_ends_as_one_request_does(bench):
 @mark('full')
 def the_service_keeps_the_terms_for_a_released_client(bench):
     program = pathlib.Path(released_daemon()).with_name('ingest-cli')
-    # Earlier clients have no streams.
-    for event in ('swap', 'removal', 'read-only') if released_version() >= 7 else ():
+    for event in 'swap', 'removal', 'read-only':
         found = difference(bench, list(EVENTS).index(event), program)
         expect(not found, '%s', found)
 
 
 @mark('full')
 def an_add_in_streams_ends_as_one_request_does_with_released_peers(bench):
-    if released_version() < 8:
-        raise CheckSkipped('INGEST_RELEASED_BIN has a release before 0.8.0')
     seeds = range(bench.options.seed, bench.options.seed + len(EVENTS))
     found = [difference(bench, seed, is_mixed=True) for seed in seeds]
     expect(not any(found), '%s', '\n'.join(filter(None, found)))

@@ -5,7 +5,7 @@ import Testing
 @testable import Pinset
 
 struct AttributeTests {
-    private var cluster = DatasetCluster(peers: "abc", version: 4)
+    private var cluster = DatasetCluster(peers: "abc")
 
     private func claim(_ root: String) throws -> Claim {
         try #require(cluster.state.claims(on: Names.cid(root)).first)

@@ -6,7 +6,7 @@ import Testing
 
 /// The indexes that keep queries and edits independent of the size of the catalog.
 struct CatalogCostTests {
-    private var cluster = DatasetCluster(peers: "abc", version: 3)
+    private var cluster = DatasetCluster(peers: "abc")
 
     @Test mutating func aPageOfDatasetsVisitsOnlyItsPrefix() throws {
         for name in ["aa", "ba", "bb", "bc", "ca"] {

@@ -5,7 +5,7 @@ import Testing
 @testable import Pinset
 
 struct ClaimTests {
-    private var cluster = TestCluster(version: 3)
+    private var cluster = TestCluster(version: ClusterVersion.newest)
 
     @Test mutating func equalContentUnderASecondNameLeavesTheFirstDataset() throws {
         cluster.add("one", as: "production")

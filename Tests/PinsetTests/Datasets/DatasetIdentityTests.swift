@@ -5,7 +5,7 @@ import Testing
 @testable import Pinset
 
 struct DatasetIdentityTests {
-    private var cluster = DatasetCluster(peers: "abc", version: 4)
+    private var cluster = DatasetCluster(peers: "abc")
 
     @Test mutating func writesFollowTheirDatasetThroughASwapOfNames() throws {
         try cluster.addVersion("former")

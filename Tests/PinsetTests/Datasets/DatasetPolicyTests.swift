@@ -5,7 +5,7 @@ import Testing
 @testable import Pinset
 
 struct DatasetPolicyTests {
-    private var cluster = DatasetCluster(peers: "abc", version: 4)
+    private var cluster = DatasetCluster(peers: "abc")
 
     private var redundancy: Redundancy? {
         get throws { try cluster.named("dataset").policy.redundancy }

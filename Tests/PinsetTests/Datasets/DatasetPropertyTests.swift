@@ -68,7 +68,7 @@ private struct DatasetWorld {
     static let owners = ["alice", "bob", "carol"]
     private static let (names, contents) = (["x", "y", "z"], ["r1", "r2", "r3"])
 
-    var cluster = TestCluster(version: 3)
+    var cluster = TestCluster(version: ClusterVersion.newest)
     var acceptedCount = 0
     private var random: SeededGenerator
     /// The shards with unreachable blocks that each claim has brought.

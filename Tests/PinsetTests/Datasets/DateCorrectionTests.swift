@@ -6,7 +6,7 @@ import Testing
 struct DateCorrectionTests {
     private static let day: UInt64 = 86_400_000
 
-    private var cluster = TestCluster(version: 4)
+    private var cluster = TestCluster(version: ClusterVersion.newest)
     private let slowTime = LogTime(millisecondsSinceEpoch: day * 3 / 2)
 
     private mutating func add(on days: some Sequence<UInt64>, named prefix: String = "day") {

@@ -6,7 +6,7 @@ import Testing
 @testable import Pinset
 
 struct DraftTests {
-    private var cluster = DatasetCluster(peers: "abc", version: 3)
+    private var cluster = DatasetCluster(peers: "abc")
 
     @Test mutating func aWriteCreatesItsDatasetAndCountsAgainstTheQuota() throws {
         try cluster.write("w", absorbing: [cluster.payload(["p"])])
@@ -104,7 +104,7 @@ struct DraftTests {
     @Test(arguments: 1...6)
     func anySequenceKeepsTheInvariantsAndRemovingEverythingLeavesNoShard(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
-        var cluster = DatasetCluster(peers: "abc", version: 3)
+        var cluster = DatasetCluster(peers: "abc")
         for step in 0..<50 {
             do {
                 try cluster.takeRandomStep(step, using: &random)

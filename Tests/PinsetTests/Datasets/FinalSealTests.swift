@@ -8,7 +8,7 @@ struct FinalSealTests {
     private static let spare = SpareUpload(id: Names.upload("spare"), byteCount: 200_000)
 
     @Test func oneCommandSealsWritesAndOpensTheNextUpload() throws {
-        var cluster = DatasetCluster(peers: "ab", version: 4)
+        var cluster = DatasetCluster(peers: "ab")
         let first = try cluster.openBatch()
         let options = try #require(cluster.state.upload(first)).options
         try cluster.run(
@@ -28,7 +28,7 @@ struct FinalSealTests {
     }
 
     @Test func thePlacementOfASpareCanBeReplayed() throws {
-        var cluster = DatasetCluster(peers: "ab", version: 4)
+        var cluster = DatasetCluster(peers: "ab")
         let id = try cluster.openBatch()
         let before = cluster.state
         try cluster.run(cluster.finalSeal("a", of: id, .init(successor: Self.spare)))
@@ -37,7 +37,7 @@ struct FinalSealTests {
     }
 
     @Test func aConflictLeavesTheUploadSealed() throws {
-        var cluster = DatasetCluster(peers: "ab", version: 4)
+        var cluster = DatasetCluster(peers: "ab")
         let id = try cluster.openBatch()
         try cluster.write("rival")
         let outdated = Self.write(id, after: DraftPosition(version: 0, sequence: 0))
@@ -49,7 +49,7 @@ struct FinalSealTests {
     }
 
     @Test func onlyASpareWithTheSamePolicyIsAdopted() throws {
-        var cluster = DatasetCluster(peers: "ab", version: 4)
+        var cluster = DatasetCluster(peers: "ab")
         let id = try cluster.openBatch()
         var options = try #require(cluster.state.upload(id)).options
         #expect(throws: Refusal.wrongPurpose(of: id)) {
@@ -65,7 +65,7 @@ struct FinalSealTests {
     }
 
     @Test func noSpareTakesMuchOfTheFreeSpace() throws {
-        var cluster = DatasetCluster(peers: "ab", version: 4)
+        var cluster = DatasetCluster(peers: "ab")
         let id = try cluster.openBatch()
         let large = SpareUpload(id: Self.spare.id, byteCount: 1 << 36)
         try cluster.run(
@@ -82,7 +82,7 @@ struct FinalSealTests {
     }
 
     @Test func aSmallCodedWriteNeedsNoIndex() throws {
-        var cluster = DatasetCluster(peers: "abc", version: 4)
+        var cluster = DatasetCluster(peers: "abc")
         let id = try cluster.openBatch("2+1")
         try cluster.seal(DatasetCluster.shard("a"), of: id, number: 0)
         try cluster.run(Self.write(id).command)

@@ -5,7 +5,7 @@ import Testing
 @testable import Pinset
 
 struct ImportJobTests {
-    private var cluster = DatasetCluster(peers: "abc", version: 4)
+    private var cluster = DatasetCluster(peers: "abc")
     private let a = Names.peer("a")
     private let b = Names.peer("b")
     private let c = Names.peer("c")

@@ -4,7 +4,7 @@ import Testing
 @testable import Pinset
 
 struct ResolutionTests {
-    private var cluster = TestCluster(version: 3)
+    private var cluster = TestCluster(version: ClusterVersion.newest)
 
     /// Each meaning as `NAME@VERSION:path`.
     private func meanings(
@@ -92,14 +92,5 @@ struct ResolutionTests {
     ])
     func aPatternMatchesWholeNames(pattern: String, name: String, matches: Bool) {
         #expect(NamePattern(pattern).matches(name) == matches)
-    }
-
-    @Test func beforeVersion3OnlyTheNewestVersionCanBeSelected() throws {
-        var old = TestCluster(version: 2)
-        for root in ["one", "two"] { old.add(root, as: "set") }
-        #expect(try old.state.resolve("set@latest", for: nil).map(\.root) == [Names.cid("two")])
-        #expect(throws: ReferenceError.needsVersion3(name: "set")) {
-            try old.state.resolve("set@1", for: nil)
-        }
     }
 }

@@ -4,7 +4,7 @@ import Testing
 @testable import Pinset
 
 struct RetentionTests {
-    private var cluster = TestCluster(version: 3)
+    private var cluster = TestCluster(version: ClusterVersion.newest)
 
     init() { cluster.clockLead = 4_000_000_000_000 }
 

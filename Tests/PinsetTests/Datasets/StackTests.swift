@@ -5,7 +5,7 @@ import Testing
 @testable import Pinset
 
 struct StackTests {
-    private var cluster = DatasetCluster(peers: "abc", version: 3)
+    private var cluster = DatasetCluster(peers: "abc")
     private let first: UploadID
 
     init() throws { first = try cluster.add("v1", ["s", "t"]) }

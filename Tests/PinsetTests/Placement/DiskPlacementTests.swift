@@ -131,7 +131,7 @@ struct DiskPlacementTests {
     }
 
     @Test func mergingDaemonsMovesNoFileAndFencesTheFormerPeer() throws {
-        var cluster = try DatasetCluster(hosts: "xxyyzz", version: 4)
+        var cluster = try DatasetCluster(hosts: "xxyyzz")
         try cluster.add("r", ["s", "t"], as: "2+1")
         let before = try cluster.holders("s") + cluster.holders("t")
         for (merged, owner) in [("b", "a"), ("d", "c"), ("f", "e")] {
@@ -149,7 +149,7 @@ struct DiskPlacementTests {
     }
 
     @Test func aRepairOnADataDirectoryDoesNotChooseADiskOfItsPeer() throws {
-        var cluster = try DatasetCluster(hosts: "xy", version: 4)
+        var cluster = try DatasetCluster(hosts: "xy")
         try cluster.add("r", ["s", "t"], as: "1", on: "a")
         try cluster.add("q", ["u"], as: "1", on: "b")
         try cluster.attach("b1", to: "b")
@@ -158,7 +158,7 @@ struct DiskPlacementTests {
     }
 
     @Test func aSmallShardOfACodedUploadNeedsOnlyItsReplicas() throws {
-        var cluster = try DatasetCluster(hosts: "xyz", version: 4)
+        var cluster = try DatasetCluster(hosts: "xyz")
         try cluster.stop([c])
         let id = try cluster.open(DatasetCluster.redundancy("2+1"))
         try cluster.run(.reserveShard(id, number: 0, byteCount: 1000))

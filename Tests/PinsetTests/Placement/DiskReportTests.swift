@@ -86,7 +86,7 @@ struct DiskReportTests {
     }
 
     @Test func aReceiptWithoutDisksKeepsItsFormat() throws {
-        var cluster = DatasetCluster(peers: "abc", version: 4)
+        var cluster = DatasetCluster(peers: "abc")
         try cluster.add("r", ["s"], as: "2+1")
         #expect(
             cluster.state.receipt(of: root, by: [a, b, c], at: cluster.state.appliedIndex)?.format

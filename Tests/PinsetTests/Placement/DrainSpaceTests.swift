@@ -10,7 +10,7 @@ struct DrainSpaceTests {
     private let c = Names.peer("c")
 
     init() throws {
-        cluster = try DatasetCluster(servers: "abc", disks: 3, version: 5)
+        cluster = try DatasetCluster(servers: "abc", disks: 3)
         try cluster.add("r", (0..<9).map { "s\($0)" }, as: "4+2")
         try resize(toPercentFull: 75)
     }

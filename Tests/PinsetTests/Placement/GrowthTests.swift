@@ -118,7 +118,9 @@ struct GrowthTests {
         try cluster.check()
     }
 
-    private static func cluster(diskSizes: [Int], version: Int = 8) throws -> DatasetCluster {
+    private static func cluster(diskSizes: [Int], version: Int = ClusterVersion.newest) throws
+        -> DatasetCluster
+    {
         var cluster = try DatasetCluster(servers: "a", disks: 2, version: version) { _ in
             diskSizes[0]
         }

@@ -17,7 +17,7 @@ struct OutageTests {
     }
 
     @Test func aCodeNeedsOnePeerOfEachHost() throws {
-        let cluster = try DatasetCluster(hosts: "xxyyzz", version: 4)
+        let cluster = try DatasetCluster(hosts: "xxyyzz")
         #expect(try refused(by: cluster, without: "ace", default: "2+1").isEmpty)
         #expect(try refused(by: cluster, without: "ef", default: "2").isEmpty)
         #expect(try refused(by: cluster, without: "ef", default: "2+1").map(\.isDefault) == [true])
@@ -31,7 +31,7 @@ struct OutageTests {
     }
 
     @Test func datasetsAreGroupedByTheirOwnPolicy() throws {
-        var cluster = try DatasetCluster(hosts: "xyz", version: 4)
+        var cluster = try DatasetCluster(hosts: "xyz")
         for (name, redundancy) in [("one", "3"), ("two", "2"), ("three", "3")] {
             try cluster.addVersion(name, to: name, requesting: redundancy)
         }
@@ -41,7 +41,7 @@ struct OutageTests {
     }
 
     @Test func aPolicyThatIsAlreadyRefusedIsNotBlamedOnTheOutage() throws {
-        var cluster = try DatasetCluster(hosts: "xyz", version: 4)
+        var cluster = try DatasetCluster(hosts: "xyz")
         try cluster.stop(DatasetCluster.peers("c"))
         #expect(try refused(by: cluster, without: "c", default: "3").isEmpty)
     }

@@ -26,7 +26,7 @@ struct RepeatedUploadTests {
     }
 
     @Test func droppingTheDuplicatesNeverLowersTheProtection() throws {
-        var cluster = try DatasetCluster(servers: "abc", disks: 6, version: 8)
+        var cluster = try DatasetCluster(servers: "abc", disks: 6)
         try cluster.add("first", ["s"], as: "8+4")
         try cluster.add("second", ["s"], as: "8+4")
         try #require(try cluster.holders("s").count > 13)

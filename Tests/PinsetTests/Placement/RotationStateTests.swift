@@ -23,7 +23,7 @@ struct RotationStateTests {
     }
 
     @Test func theCommandAndTheRecordSurviveEncoding() throws {
-        var cluster = try DatasetCluster(hosts: "xy", version: 7)
+        var cluster = try DatasetCluster(hosts: "xy")
         let peer = cluster.state.members[0].peer
         for rotation in [used, nil] {
             let command = Command.setRotation(peer, rotation)

@@ -17,7 +17,7 @@ struct SpaceReserveTests {
         return cluster
     }
 
-    init() throws { cluster = try Self.fullCluster(version: 4) }
+    init() throws { cluster = try Self.fullCluster(version: ClusterVersion.newest) }
 
     private mutating func open(
         _ redundancy: String = "3", _ change: (inout UploadOptions) -> Void = { _ in }

@@ -8,7 +8,8 @@ import Testing
 extension DatasetCluster {
     /// - Parameter capacity: Takes a disk's number.
     init(
-        servers: String, disks: Int, domain: FailureDomain? = .disk, version: Int = 4,
+        servers: String, disks: Int, domain: FailureDomain? = .disk,
+        version: Int = ClusterVersion.newest,
         capacity: (Int) -> Int = { _ in 1 << 40 }
     ) throws {
         self.init(peers: "", version: 1)

@@ -14,7 +14,7 @@ extension DatasetCluster {
         options.owner = "alice"
         options.request = ClaimRequest()
         options.request?.draft = draft
-        options.request?.isEdit = state.clusterVersion >= 4
+        options.request?.isEdit = state.rules.marksEdits
         let current = state.dataset(writtenWith: options).flatMap(state.redundancy)
         if let redundancy = try requested.map(Self.redundancy) ?? current {
             options.policy = try AllocationPolicy(redundancy)

@@ -7,7 +7,9 @@ import Testing
 /// Clusters whose servers have disks and zones.
 extension DatasetCluster {
     /// - Parameter zones: One character for each server, starting with server "a".
-    init(zones: String, disks: Int, version: Int = 9, capacity: Int = 1 << 24) throws {
+    init(zones: String, disks: Int, version: Int = ClusterVersion.newest, capacity: Int = 1 << 24)
+        throws
+    {
         self.init(peers: "", version: 1)
         try run(.activateVersion(version, members: []))
         for zone in zones { try addServer(in: zone, disks: disks, capacity: capacity) }

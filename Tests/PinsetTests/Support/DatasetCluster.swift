@@ -13,7 +13,7 @@ struct DatasetCluster {
     var state: PinsetState { log.state }
 
     /// Joins one peer per letter, each on its own host and in its own zone.
-    init(peers: String, version: Int = 2) {
+    init(peers: String, version: Int = ClusterVersion.newest) {
         log.join(peers.map(String.init), capacity: 1 << 40)
         log.run(.activateVersion(version, members: log.state.sortedPeers))
     }
@@ -200,12 +200,10 @@ struct DatasetCluster {
         let id = Names.upload("repair \(log.nextIndex)")
         let request = RepairRequest(
             shard: file.cid, kind: kind, targets: targets, coordinator: targets[0], cause: cause)
-        for command in state.commands(beginning: request, as: id) { try run(command) }
+        try run(.beginRepair(id, request))
         if case .encode = kind { return try seal(file, of: id, number: 0) }
         let receipts = log.receipts(state.reservation(id, number: 0)?.peers ?? [], of: file)
-        for command in state.commands(finishingRepair: id, of: file, receipts: receipts) {
-            try run(command)
-        }
+        try run(.finishRepair(id, receipts: receipts))
     }
 
     /// Performs the work that the state assigns until none is left, with stopped peers as lost.

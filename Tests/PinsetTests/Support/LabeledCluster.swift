@@ -9,7 +9,7 @@ extension DatasetCluster {
     /// - Parameters:
     ///   - hosts: One character for each peer, starting with peer "a".
     ///   - zones: Likewise; empty for no zones.
-    init(hosts: String, zones: String = "", version: Int = 3) throws {
+    init(hosts: String, zones: String = "", version: Int = ClusterVersion.newest) throws {
         self.init(peers: "", version: 1)
         for (number, host) in hosts.enumerated() {
             let name = String(UnicodeScalar(UInt8(97 + number)))

@@ -58,7 +58,6 @@ import Testing
 
     @Test func theOwnerEntryDoesNotCountAgainstTheMetadataLimit() async throws {
         try await InProcessAPI.run { api in
-            try await api.daemon.peer.versions.require(version: 3, for: "the test")
             let team = try await Team(api)
             let query = "meta-k=" + String(repeating: "v", count: (16 << 10) - 1)
             // The second upload merges with the pin.

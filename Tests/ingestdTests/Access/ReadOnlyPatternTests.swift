@@ -149,15 +149,6 @@ import Testing
         }
     }
 
-    @Test func aClusterWideOneNeedsClusterVersion9() async throws {
-        try await InProcessAPI.run(settings: "cluster:\n  max-version: 8\n") { api in
-            let reply = try await api.send(.post, "/tokens?scopes=read&read-dataset=a")
-            #expect(reply.isProblem(.upgradeRequired))
-            await #expect(throws: (any Error).self) { try await api.addToken("ml", reads: ["a"]) }
-            #expect(try await api.send(.get, "/tokens").body.isEmpty)
-        }
-    }
-
     @Test func theTokenFileTakesThem() throws {
         func parse(_ options: String) throws -> TokenRecord {
             try AccessTokens.parse(Array("the-token-of-the-team \(options)".utf8), path: "tokens")

@@ -134,9 +134,8 @@ import Testing
         }
     }
 
-    @Test(arguments: [InProcessAPI.namesByOwner, "cluster:\n  max-version: 8\n"])
-    func otherwiseEachOwnerHasItsOwnNames(settings: String) async throws {
-        try await run(settings: settings) { api, _ in
+    @Test func otherwiseEachOwnerHasItsOwnNames() async throws {
+        try await run(settings: InProcessAPI.namesByOwner) { api, _ in
             let reply = try await api.send(.put, "/add/data/f", as: "ml", body: "of ml")
             #expect(reply.status == 200)
             try await api.addVersions("of lab", to: "second", as: "lab")
@@ -149,8 +148,7 @@ import Testing
                 #expect(try await api.send(.get, "/ipfs/\(name)/f", as: "read").status == 409)
             }
             let notes = try await api.health(as: "admin").notes
-            let isChosen = settings == InProcessAPI.namesByOwner
-            #expect(notes.contains { $0.contains("several owners") } == !isChosen)
+            #expect(!notes.contains { $0.contains("several owners") })
         }
     }
 }

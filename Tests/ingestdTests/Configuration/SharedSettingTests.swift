@@ -25,6 +25,11 @@ struct SharedSettingTests {
         #expect(try shared(own) == shared([:]))
     }
 
+    @Test(arguments: ["8", "11", "nine"])
+    func aClusterVersionThatIsNotServedIsRefused(text: String) {
+        #expect(throws: ConfigurationError.self) { try SettingValues { _ in text }.maxVersion() }
+    }
+
     @Test func replicasDoNotMatterBesideAnErasureCode() throws {
         let code = ["cluster.erasure": "4+2"]
         #expect(try shared(code) == shared(code.merging(["cluster.copies": "2"]) { $1 }))

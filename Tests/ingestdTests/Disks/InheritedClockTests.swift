@@ -61,7 +61,8 @@ struct InheritedClockTests {
                 let join = PeerJoin(
                     peer: peer.id, name: "", storageID: .random(), capacityByteCount: 0)
                 let server = RecoveringServer(
-                    join, directory: directory, cluster: nil, diskPaths: [disk], maxVersion: 5)
+                    join, directory: directory, cluster: nil, diskPaths: [disk],
+                    maxVersion: ClusterVersion.newest)
                 try await RecoveryPipeline(server) { _ in }.run(
                     from: .export(peer.driver.read { $0 }, path: ""))
             }

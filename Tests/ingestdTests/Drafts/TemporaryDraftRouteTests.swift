@@ -74,15 +74,4 @@ struct TemporaryDraftRouteTests {
             #expect(reply.isProblem(.badParameter))
         }
     }
-
-    @Test(arguments: [8, 9])
-    func temporaryDraftsNeedClusterVersion9(version: Int) async throws {
-        try await InProcessAPI.run(settings: "cluster:\n  max-version: \(version)\n") { api in
-            let target = try await api.send(.get, "/edits/target?name=d")
-            #expect(
-                try target.json(EditTargetDocument.self).allowsTemporaryDrafts == (version == 9))
-            let reply = try await api.send(.put, "/add/d/f?draft=job&temporary=true", body: "1")
-            #expect(version == 9 ? reply.status == 200 : reply.isProblem(.upgradeRequired))
-        }
-    }
 }

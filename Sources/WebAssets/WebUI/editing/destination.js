@@ -40,14 +40,7 @@ const ifFound = (request) => request.catch((error) => {
 export async function planAddition(entries, { name, owner, folder, isOpen, isExact = true }) {
   if (name === "") return { query: asRoot(entries), effect: "Without a name, the files are stored as a pin, which only its CID identifies." };
   if (isDotSegment(name)) throw new Error(`"${name}" cannot be the name of a dataset.`);
-  let dataset;
-  try {
-    dataset = await writableDataset(name, owner);
-  } catch (error) {
-    // Before cluster version 3, there are only pins.
-    if (error.code !== "upgrade-required") throw error;
-    return { query: { name, ...asRoot(entries) }, effect: `Stores the files as a new pin named ${name}.` };
-  }
+  const dataset = await writableDataset(name, owner);
   if (isOpen && !dataset) throw new Error(`There is no dataset ${name}. It may have been renamed or removed.`);
   // A query can name only a path that is UTF-8.
   if (folder.includes("\uFFFD") && !isExact) throw new Error("The name of this folder is not valid UTF-8. Enter another folder.");
