@@ -1,8 +1,8 @@
 import IngestAPI
 
 extension ServiceClient {
-    package func healthReport(inServerTerms: Bool = false) async throws -> HealthReport {
-        try await get(APIPath.healthReport, inServerTerms ? [HealthReport.serverTerms] : [])
+    package func healthReport() async throws -> HealthReport {
+        try await get(APIPath.healthReport)
     }
 
     package func connections() async throws -> ConnectionsDocument {

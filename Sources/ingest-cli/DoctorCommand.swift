@@ -55,8 +55,7 @@ struct DoctorCommand: AsyncParsableCommand {
         let version = try await client.version().version
         try report("connected to \(client.address), version \(version)")
         let peer = try await client.identity()
-        let noun = Console.shared.outputIsTerminal && !service.isJSON ? "server" : "peer"
-        try report("access granted by \(noun) \(peerText(peer.id, peer.peername))")
+        try report("access granted by server \(peerText(peer.id, peer.peername))")
         let mismatch =
             "ingest-cli is version \(Version.text) but the daemon is \(version); "
             + "install matching versions"
@@ -69,8 +68,7 @@ struct DoctorCommand: AsyncParsableCommand {
         problems: [String], conclusion: String
     ) {
         do {
-            let health = try await client.healthReport(
-                inServerTerms: Console.shared.outputIsTerminal && !service.isJSON)
+            let health = try await client.healthReport()
             try report(health.headline)
             health.printNotes()
             let problems = service.isJSON ? health.issues.map(\.line) : HealthText(health).lines

@@ -28,10 +28,7 @@ struct HealthCommand: AsyncParsableCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            let isForPeople = Console.shared.outputIsTerminal && !service.isJSON
-            let report = try await service.withClient {
-                try await $0.healthReport(inServerTerms: isForPeople)
-            }
+            let report = try await service.withClient { try await $0.healthReport() }
             for issue in report.issues where service.isJSON {
                 try service.report(
                     [

@@ -74,12 +74,9 @@ struct RebalanceCommand: AsyncParsableCommand {
             let plan = try await client.balance()
             if service.isJSON { return try Console.shared.printLine(JSONBody.encode(plan)) }
             let view = RebalanceView(plan: plan, listsMoves: moves)
-            let lines =
-                Console.shared.outputIsTerminal
-                ? view.terminalLines(
-                    capacity: try await gain(of: plan, from: client),
-                    names: try await DiskNames(from: client))
-                : view.pipedLines
+            let lines = view.lines(
+                capacity: try await gain(of: plan, from: client),
+                names: try await DiskNames(from: client))
             for line in lines { try Console.shared.printLine(line) }
         }
     }

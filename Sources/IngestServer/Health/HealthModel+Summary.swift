@@ -100,14 +100,7 @@ extension HealthModel {
             return .init(
                 "all readable, but some of it survives no further failure", isCritical: true)
         }
-        let hosts =
-            tolerated.hosts > 0
-            ? "or \(tolerated.hosts.counting("host failure"))" : "but no host failure"
-        return .init(
-            "all readable, and survives "
-                + (tolerated.disks == nil
-                    ? diskCount.counting("more host failure")
-                    : "\(diskCount.counting("more disk failure")), \(hosts)"))
+        return .init("all readable, and survives \(ToleratedFailures(tolerated).phrase)")
     }
 
     private var uploadFinding: HealthSummary.Finding {

@@ -116,7 +116,7 @@ struct HealthMonitor: Sendable {
             try await driver.read { CapacityOutlook($0, withData: mayMove) },
             for: try await defaultPolicy(),
             shardByteCount: shardByteCount,
-            refusesWeaker: refusesWeakerPlacement && observed.clusterVersion >= 8)
+            refusesWeaker: refusesWeakerPlacement)
         if isShort || observed.placementFailure != nil {
             observed.idleData = try await idleData(holding: .space, for: nil)
         }
@@ -124,15 +124,6 @@ struct HealthMonitor: Sendable {
     }
 
     func members() async throws -> [PeerRecord] { try await driver.read { $0.members } }
-
-    /// Rewords a report for terminals and the web UI.
-    func inServerTerms(_ report: HealthReport) async throws -> HealthReport {
-        let members = try await members()
-        let hosts = members.compactMap(\.host)
-        return report.inServerTerms(
-            peersAreServers: Set(hosts).count == hosts.count,
-            names: members.map(\.name) + hosts + members.compactMap(\.zone))
-    }
 
     /// Makes every member probe the others.
     func connections() async throws -> ConnectionsDocument {

@@ -46,9 +46,7 @@ struct MonitoringRoutes: Sendable {
             Route(
                 .get, "/health/report", scopes: [.read], freshness: .local, traits: .filtersByToken
             ) { call in
-                let found = try await report(for: call.token)
-                let rewords = try call.query().contains(HealthReport.serverTerms)
-                return try .json(rewords ? await monitor.inServerTerms(found) : found)
+                try .json(await report(for: call.token))
             },
             Route(.get, ConnectionsDocument.path, scopes: [.read], freshness: .local) { _ in
                 try .json(await monitor.connections())

@@ -10,7 +10,7 @@ import { address } from "./view.js";
 const SUBJECT_LIMIT = 3;
 
 /** The report also works without quorum, when it may be all that explains a failure. */
-export const useHealth = () => use("health", (signal) => get("/health/report", { terms: "server" }, { signal }));
+export const useHealth = () => use("health", (signal) => get("/health/report", {}, { signal }));
 
 /** The report needs a token, and one that is not restricted to datasets. */
 const isRefused = ({ error }) => error?.status === 401 || error?.status === 403;

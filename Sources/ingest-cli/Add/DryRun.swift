@@ -169,7 +169,7 @@ struct DryRun {
             return []
         }
         let table =
-            answer.servers.map { [""] + UseBar.table(of: $0, isPlan: true).shownLines } ?? []
+            answer.servers.map { [""] + UseBar.table(of: $0).shownLines } ?? []
         let survived = tolerated.phrase(
             insteadOf: capacity.tiers.first?.toleratedFailures ?? tolerated)
         return table + [

@@ -61,11 +61,7 @@ struct CapacityCommand: AsyncParsableCommand {
             }
             let view = CapacityView(
                 capacity: capacity, servers: answer.servers, change: change, present: present)
-            let isTerminal = Console.shared.outputIsTerminal
-            for line in isTerminal ? view.terminalLines : view.pipedLines {
-                try Console.shared.printLine(line)
-            }
-            for warning in view.warnings where !isTerminal { Console.shared.warn(warning) }
+            for line in view.lines { try Console.shared.printLine(line) }
         }
     }
 

@@ -10,21 +10,14 @@ struct CapacityView {
     /// What fits without the change; `nil` if there is none.
     let present: CapacityDocument?
 
-    var terminalLines: [String] {
+    var lines: [String] {
         let further = capacity.weakerSentences(refusal: "Beyond that, uploads are refused")
         let moves = warnings + moveSentences + [comparison, zoneLoss].compactMap(\.self)
-        let table = servers.map { [""] + self.table(of: $0).shownLines } ?? []
+        let table = servers.map { [""] + self.table(of: $0).laidOutLines } ?? []
         return capacity.briefLines + Self.wrapped(further + outageSentences + moves) + table
     }
 
-    /// The form of release 0.8.0. `warnings` belong on standard error.
-    var pipedLines: [String] {
-        let table = servers.map { [""] + UseBar.table(of: $0, isPlan: false).shownLines } ?? []
-        let further = capacity.weakerSentences(refusal: "Further uploads are refused")
-        return capacity.briefLines + Self.wrapped(further + [comparison].compactMap(\.self)) + table
-    }
-
-    var warnings: [String] {
+    private var warnings: [String] {
         var texts: [String] = []
         if capacity.lacksQuorum == true {
             texts.append(

@@ -13,38 +13,11 @@ struct RebalanceView {
     private var isIncomplete: Bool { isCut || plan.hasFurtherRound == true }
 
     /// - Parameter capacity: With the default redundancy.
-    func terminalLines(capacity: CapacityDocument?, names: DiskNames) -> [String] {
+    func lines(capacity: CapacityDocument?, names: DiskNames) -> [String] {
         let sentences = plan.moves.isEmpty ? idleSentences : moveSentences(capacity)
         let list = listsMoves && !plan.moves.isEmpty ? [""] + moveLines : []
         return sentences.flatMap { HealthText.wrapped($0, after: "") } + [""]
-            + table(names).shownLines + list
-    }
-
-    /// The form of release 0.8.0.
-    var pipedLines: [String] {
-        var table = TextTable([
-            plan.disks == nil ? "PEER" : "DISK", "CAPACITY", "USED", "AFTERWARDS",
-        ])
-        table.rightAligned = [1, 2, 3]
-        for holder in holders {
-            table.add(
-                [peerText(holder.id, holder.name), Self.text(holder.capacityBytes)]
-                    + [holder.bytesBefore, holder.bytesAfter].map {
-                        "\(Self.text($0)) (\(Int((holder.share(of: $0) * 100).rounded())) %)"
-                    })
-        }
-        let what =
-            plan.moves.isEmpty
-            ? "nothing to move"
-            : isCut
-                ? "the first \(plan.moves.count) moves, of \(Self.text(movedByteCount))"
-                : "\(plan.moves.count) moves of \(Self.text(movedByteCount))"
-        let state =
-            plan.isOn
-            ? "rebalancing is on (stop it with --pause)"
-            : "rebalancing is off (start it with --apply)"
-        return table.shownLines + (listsMoves ? moveLines : [])
-            + ["\(what), lower bound \(Self.text(plan.leastBytes)); \(state)"]
+            + table(names).laidOutLines + list
     }
 
     private var idleSentences: [String] {

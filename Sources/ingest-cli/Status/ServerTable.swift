@@ -1,7 +1,7 @@
 import IngestAPI
 import ShardPlanner
 
-/// The servers in `status` on a terminal. A server with several peers has a row for each.
+/// The servers in `status`. A server with several peers has a row for each.
 struct ServerTable {
     private let peers: [PeerDocument]
 
@@ -19,7 +19,7 @@ struct ServerTable {
             $0[0] == $1[0] ? $0[1] < $1[1] : DiskNames.sortKey($0[0]) < DiskNames.sortKey($1[0])
         }
         for row in rows { table.add(row) }
-        return table.shownLines
+        return table.laidOutLines
     }
 
     private func row(for peer: PeerDocument) -> [String] {

@@ -114,7 +114,7 @@ struct StatusCommand: AsyncParsableCommand {
                 throw CommandOutcome(
                     .partial, "\(cid) is unavailable; run `ingest-cli health` for the cause")
             }
-            if status.pin?.health == "degraded", Console.shared.outputIsTerminal, !service.isJSON {
+            if status.pin?.health == "degraded", !service.isJSON {
                 try Console.shared.printLine("For the cause, run `ingest-cli health`.")
             }
             if timeout != nil, !status.pendingWork.isEmpty {
@@ -128,31 +128,21 @@ struct StatusCommand: AsyncParsableCommand {
         let lines =
             try service.isJSON
             ? usage.map { try JSONBody.encode($0) }
-            : (StatusSnapshot.usageTable(usage)?.shownLines ?? []).map { Array($0.utf8) }
+            : (StatusSnapshot.usageTable(usage)?.laidOutLines ?? []).map { Array($0.utf8) }
         for line in lines { try Console.shared.printLine(line) }
     }
 
     private func print(_ status: StatusSnapshot) throws {
-        if Console.shared.outputIsTerminal, !service.isJSON,
-            let lines = cid.map({ status.datasetLines(reference: "\($0)") }) ?? status.clusterLines
-        {
+        let lines = cid.map { status.datasetLines(reference: "\($0)") } ?? status.clusterLines
+        if let lines, !service.isJSON {
             for line in lines { try Console.shared.printLine(line) }
-            return
-        }
-        if status.isRestricted {
-            // Scripts get only the usage, as released.
+        } else if status.isRestricted {
             try print(status.usage)
-            try Console.shared.flush()
-            for line in status.answerLines { Console.shared.printError(line) }
-            return
-        }
-        if let pin = status.pin {
+        } else if let pin = status.pin {
             try print(pin)
         } else {
             try PeerTable.print(status.peers, isJSON: service.isJSON)
         }
-        if service.isJSON { return }
-        for line in status.summaryLines { try Console.shared.printLine(line) }
     }
 
     private func print(_ pin: GlobalPinInfo) throws {
@@ -169,5 +159,6 @@ struct StatusCommand: AsyncParsableCommand {
             ])
         }
         try table.print()
+        if let health = pin.health { try Console.shared.printLine("health: \(health)") }
     }
 }

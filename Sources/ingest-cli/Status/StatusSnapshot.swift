@@ -10,8 +10,6 @@ struct StatusSnapshot {
     private var disks: [DiskDocument] = []
     private(set) var dataset: DatasetDocument?
     private(set) var report: HealthReport?
-    /// Has the caller's quota.
-    private var identity: PeerDocument?
     private(set) var usage: [UsageDocument] = []
     /// `nil` for the pin of a shard or cluster DAG, which has no shard table.
     private(set) var shards: HealthReport.ShardCounts?
@@ -20,14 +18,12 @@ struct StatusSnapshot {
     init(root: String?, owner: String?, from client: ServiceClient) async throws {
         guard let root else {
             async let listed = client.peers()
-            let report = try await client.healthReport(
-                inServerTerms: Console.shared.outputIsTerminal)
+            let report = try await client.healthReport()
             peers = try await listed
             self.report = report
             if peers.haveDisks, !isRestricted { disks = try await client.disks() }
             shards = report.shards
             do {
-                identity = try await client.identity()
                 usage = try await client.usage()
             } catch ClientError.refused(let document) where document.status == 503 {
                 // A peer that is not a member still reports the cluster's status.
@@ -73,49 +69,6 @@ struct StatusSnapshot {
         }
         return work + stalls.map(\.message) + drainingDisks.map { "\($0.label) is still draining" }
             + draining.map { "\(peerText($0.id, $0.peername)) is still draining" }
-    }
-
-    var summaryLines: [String] {
-        var lines: [String] = []
-        if let report { lines = [report.headline] + HealthText(report).lines }
-        if report?.rebalancing == true { lines.append("rebalancing is enabled") }
-        if let counts = report?.disks {
-            let states = ["up", "draining", "failed", "down"].filter { counts[$0] ?? 0 > 0 }
-            lines.append(
-                "disks: " + states.map { "\(counts[$0] ?? 0) \($0)" }.joined(separator: ", "))
-            if let repair = report?.repair { lines.append(repair.line) }
-        }
-        if let health = pin?.health { lines.append("health: \(health)") }
-        if let redundancy = dataset?.redundancy {
-            lines.append(
-                redundancy.erasure == nil
-                    ? "replicas: \(redundancy)" : "erasure code: \(redundancy)")
-        }
-        lines += policyLines
-        if let tolerated = dataset?.toleratedFailures { lines.append("survives: \(tolerated)") }
-        if let tolerated = report?.toleratedFailures, peers.count > 1 || disks.count > 1 {
-            lines.append("all readable data survives: \(tolerated)")
-        }
-        if let choice = report?.automaticRedundancy {
-            lines.append("redundancy: \(choice.automaticPhrase)")
-        }
-        lines += report?.capacity?.briefLines ?? []
-        if let shards {
-            lines.append(
-                "\(shards.total.counting("shard")): \(shards.underReplicated) under-replicated, "
-                    + "\(shards.overReplicated) over-replicated"
-                    + (shards.misplaced.map { ", \($0) misplaced" } ?? "")
-                    + (shards.unavailable > 0 ? ", \(shards.unavailable) unavailable" : ""))
-        }
-        if let distinct = report?.distinctShards, distinct != shards?.total {
-            lines.append(
-                "distinct shards: \(distinct), including uploads and removed pins")
-        }
-        if let quota = identity?.quotaBytes, let used = identity?.quotaUsedBytes {
-            let texts = [used, quota].map { ByteCountText.text(Int(clamping: $0)) }
-            lines.append("quota: \(texts[0]) of \(texts[1]) used")
-        }
-        return lines + (Self.usageTable(usage)?.lines ?? [])
     }
 
     /// Where the stored shards differ from the dataset's policy.

@@ -82,6 +82,11 @@ struct TextTable {
     /// The lines for standard output.
     var shownLines: [String] { Self.terminalColumnCount.map(lines(forTerminalWidth:)) ?? lines }
 
+    /// The columns and headings of `terminalLayout` in a pipe too, where the width has no limit.
+    var laidOutLines: [String] {
+        lines(forTerminalWidth: Self.terminalColumnCount ?? Int(Int32.max))
+    }
+
     func print() throws {
         for line in shownLines { try Console.shared.printLine(line) }
     }

@@ -15,20 +15,16 @@ enum UseBar {
         return bar + String(repeating: " ", count: width + 6 - bar.count - percent.count) + percent
     }
 
-    /// - Parameter isPlan: Shows what a plan adds, in place of the free space.
-    static func table(of servers: [ServerUse], isPlan: Bool) -> TextTable {
-        let head =
-            ["SERVER", "DISKS", "RAW SIZE"]
-            + (isPlan ? ["ADDED", "USE AFTERWARDS"] : ["RAW FREE", "USE"])
+    /// Shows what a plan adds to each server.
+    static func table(of servers: [ServerUse]) -> TextTable {
+        let head = ["SERVER", "DISKS", "RAW SIZE", "ADDED", "USE AFTERWARDS"]
         var table = TextTable(head)
         table.rightAligned = [1, 2, 3]
         table.terminalLayout = TerminalLayout(columns: head, elastic: ["SERVER"])
         for server in servers {
-            let amount =
-                isPlan ? server.addedBytes : max(0, server.capacityBytes - server.usedBytes)
             table.add([
                 server.name, "\(server.disks)", ByteCountText.text(server.capacityBytes),
-                ByteCountText.text(amount),
+                ByteCountText.text(server.addedBytes),
                 server.disks == 0
                     ? "down or draining"
                     : text(used: server.usedBytes + server.addedBytes, of: server.capacityBytes),

@@ -1,9 +1,9 @@
 import IngestAPI
 import ShardPlanner
 
-/// `status` on a terminal: the answer first, and each fact once.
+/// The text of `status`: the answer first, and each fact once.
 extension StatusSnapshot {
-    /// `nil` for a daemon that has no health summary.
+    /// `nil` for the status of a pin.
     var clusterLines: [String]? {
         guard let report, let summary = report.summary else { return nil }
         // Such a problem states the refusal itself, with its reason.
@@ -14,14 +14,15 @@ extension StatusSnapshot {
         let answer: [String] = repeatsRefusal ? Self.wrapped([verdict]) : answerLines
         let sections = [
             answer, HealthText(causesOf: Self.withoutSelfReference(summary)).lines,
-            isRestricted ? [] : ServerTable(peers).lines, Self.usageTable(usage)?.shownLines ?? [],
+            isRestricted ? [] : ServerTable(peers).lines,
+            Self.usageTable(usage)?.laidOutLines ?? [],
             isRestricted ? [] : Self.wrapped(Self.activity(in: report)),
         ]
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
     }
 
     /// The condition of the data, and what fits.
-    var answerLines: [String] {
+    private var answerLines: [String] {
         guard let report, let summary = report.summary else { return [] }
         let space = summary.uploads.isCritical ? [Self.refusal(summary)] : Self.space(in: report)
         return Self.wrapped([Self.verdict(of: report, summary, isRestricted: isRestricted)] + space)
