@@ -1,7 +1,6 @@
 """Datasets where several peers or an older cluster version matter: retention, health by version, and the upgrade."""
-from cluster import Cluster, copies, dataset, entries
+from cluster import Cluster, copies, dataset
 from daemon import eventually, expect
-from forms import add
 
 
 def one_peer_applies_retention_for_the_cluster(bench):

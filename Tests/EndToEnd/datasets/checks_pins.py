@@ -117,7 +117,7 @@ def one_peer_holds_back_the_cluster_version(bench):
         update = 'pin', 'update', 'data', '--name', 'new', '--replication', 'auto'
         message = client.run(*update, status=REFUSED)[1]
         expect(second.id in message and first.id not in message, 'the wrong peers are named: %s', message)
-del second.environment[setting]
+        del second.environment[setting]
         second.restart()
         client.run(*update)
         expect(second.pins()[root]['name'] == 'new', 'the pin is %s', second.pins())

@@ -6,9 +6,8 @@ from calls import bearer, with_token
 from catalog import mark
 from cli.checks_client import run_on_terminal
 from client import DONE, PARTIAL, REFUSED, Client
-from daemon import CheckSkipped, expect
+from daemon import expect
 from disks.servers import Server
-from releases.checks_release import released_daemon, released_version
 from standing import DISK_FAULTS, expects_errors
 
 ADMIN, LAB = 'a-token-of-the-operator', 'a-token-of-the-lab-team'

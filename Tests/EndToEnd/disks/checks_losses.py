@@ -8,12 +8,12 @@ from calls import call, with_token
 from catalog import mark
 from client import Client
 from cluster import MIB, Cluster, copies, dataset, expect_in_time
-from daemon import CheckSkipped, eventually, expect, is_index
+from daemon import eventually, expect, is_index
 from datasets.checks_edits import put
 from disks.checks_recovery import SETTINGS, Operator, cli, issues, servers
 from disks.servers import Server, Servers, server
 from forms import random_bytes
-from releases.checks_release import released_daemon, released_version
+from releases.checks_release import released_daemon
 from s3_clients import listening
 from s3_requests import S3Client
 from salvage import DamagedDataset

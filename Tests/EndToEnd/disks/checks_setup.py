@@ -11,7 +11,7 @@ from client import Client
 from cluster import MIB, copies, dataset
 from daemon import CheckFailed, CheckSkipped, eventually, expect
 from disks.servers import Disk, Server, Servers, server
-from releases.checks_release import expect_activated, released_daemon, released_version, switch
+from releases.checks_release import expect_activated, released_daemon, switch
 from standing import DISK_FAULTS, expects_errors
 
 

@@ -8,7 +8,7 @@ import os
 import random
 
 from catalog import mark
-from daemon import CheckSkipped, Daemon, expect
+from daemon import Daemon, expect
 from dataset_model import REDUNDANCIES, WIDE_CODE
 from edit_model.access import Access
 from edit_model.advice import Advice
@@ -27,7 +27,7 @@ from edit_model.runbooks import Runbooks
 from edit_model.sequence import Sequence
 from edit_model.teams import Teams
 from imports.sources import Source
-from releases.checks_release import released_daemon, released_version
+from releases.checks_release import released_daemon
 from standing import CORRUPTION, DISK_FAULTS, expects_errors
 
 # The reduced form. With its fixed seed, each of these steps applies.

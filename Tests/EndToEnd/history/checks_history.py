@@ -6,13 +6,12 @@ import os
 
 from calls import call
 from catalog import mark
-from daemon import CheckSkipped, eventually, expect
+from daemon import eventually, expect
 from datasets.checks_edits import put
 from forms import Entry, add
 from history import judge, sites
 from history.clients import VERSIONS, Workload
 from history.nemesis import Nemesis
-from releases.checks_release import released_version
 from standing import CORRUPTION, DISK_FAULTS, FAILED_REQUESTS, expects_errors
 from wire import Exchange
 

@@ -204,4 +204,5 @@ def long_lists_and_comparisons_come_in_pages(bench):
 
 CHECKS = [
     a_dataset_page_shows_versions_changes_drafts_and_policy, snippets_read_the_selected_version,
-    a_restricted_token_browses_its_datasets_and_cannot_upload_into_others, a_nearly_full_peer_stands_out, long_lists_and_comparisons_come_in_pages]
+    a_restricted_token_browses_its_datasets_and_cannot_upload_into_others, a_nearly_full_peer_stands_out,
+    long_lists_and_comparisons_come_in_pages]

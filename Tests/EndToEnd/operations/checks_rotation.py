@@ -20,7 +20,7 @@ from edit_model.service import Service
 from forms import random_bytes
 from manual import Shell
 from operations.rotation import ADD, DROP, USE, Rotation
-from releases.checks_release import released_daemon, released_version
+from releases.checks_release import released_daemon
 from s3_requests import S3Client
 from standing import DISK_FAULTS, expects_errors
 from trees import synchronize

@@ -15,7 +15,7 @@ import threading
 import time
 
 from catalog import mark
-from client import DONE, PARTIAL, REFUSED, VERIFICATION_FAILED, Client
+from client import PARTIAL, REFUSED, VERIFICATION_FAILED, Client
 from operations.checks_lifecycle import expect_refusal
 from uploads.checks_resume import Resumable
 from uploads.checks_upload import expect_valid_shards

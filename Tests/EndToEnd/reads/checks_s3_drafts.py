@@ -9,10 +9,10 @@ from calls import Refused
 from catalog import mark
 from client import Client
 from cluster_version import expect_newest_version
-from daemon import CheckSkipped, expect
+from daemon import expect
 from disks.servers import server
 from reads.checks_s3_attributes import serving, sync_commands
-from releases.checks_release import released_daemon, released_version
+from releases.checks_release import released_daemon
 from s3_clients import listening
 from s3_requests import S3Client
 from trees import synchronize

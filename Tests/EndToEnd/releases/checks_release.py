@@ -21,7 +21,7 @@ from durability.checks_restore import run
 from client import Client
 from cluster import Cluster, VotingCluster, copies, dataset, entries, expect_in_time
 from cluster_version import NEWEST_VERSION, OLDEST_SERVED_VERSION, RELEASES, active_version, expect_newest_version
-from daemon import CheckSkipped, InputMissing, eventually, expect, is_index
+from daemon import InputMissing, eventually, expect, is_index
 from forms import add
 from release_fixtures import (
     add_datasets, expect_listings, expect_usable, files_of, populate, require_tokens, serve_s3, unpack)
@@ -338,7 +338,7 @@ def released_version():
     """The highest cluster version of the released daemon. Only the previous release can run beside this one."""
     release = subprocess.check_output([released_daemon(), '--version'], text=True).split()[-1]
     expect(RELEASES.get(release) == OLDEST_SERVED_VERSION, 'INGEST_RELEASED_BIN has release %s', release)
-return RELEASES[release]
+    return RELEASES[release]
 
 
 def configure_as_released(bench, daemons):
@@ -429,7 +429,7 @@ def a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer(bench):
             root = cluster.add(files, through=number, **copies(2))
             cluster.expect_reads(root, files)
         expect(active_version(first) == version, '%s: the cluster version is %d', stage, active_version(first))
-edit_through_each(cluster.peers, stage)
+        edit_through_each(cluster.peers, stage)
         expect_in_time(cluster.digest_disagreement)
         expect(has_current_records(cluster.peers), '%s: a new record format was written', stage)
 

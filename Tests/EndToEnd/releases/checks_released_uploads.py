@@ -10,12 +10,11 @@ from client import Client
 from cluster import MIB
 from cluster_version import expect_newest_version
 from daemon import eventually, expect
-from releases.checks_release import released_daemon, skip_before_release_0_2, switch
+from releases.checks_release import released_daemon, switch
 from uploads.checks_streams import FILE_COUNT, files
 
 
 def start_released(bench):
-    skip_before_release_0_2()
     daemon = bench.make_daemon()
     daemon.program = released_daemon()
     return daemon.start()

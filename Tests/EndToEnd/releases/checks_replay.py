@@ -69,7 +69,7 @@ def a_power_cut_at_any_step_of_an_upgrade_loses_nothing(bench):
         except CheckFailed:
             expect(daemon.wait() == -signal.SIGKILL, 'the daemon failed:\n%s', daemon.log_text)
             cut_count += 1
-daemon.environment['INGESTD_DISK_FAULT'] = 'lost@never'
+        daemon.environment['INGESTD_DISK_FAULT'] = 'lost@never'
         expect_migrated(daemon.start(), manifest)
         expect_usable(bench, [daemon], manifest)
         daemon.stop()

@@ -6,7 +6,7 @@ import threading
 
 from calls import call
 from catalog import mark
-from releases.checks_release import expect_activated, released_daemon, released_version, switch
+from releases.checks_release import expect_activated, released_daemon, switch
 from uploads.checks_resume import Resumable
 from peers.checks_soak import Door
 from cluster import MIB, VotingCluster, copies, dataset, entries

@@ -6,7 +6,7 @@ from catalog import mark
 from client import DONE, PARTIAL, Client
 from cluster import MIB, VotingCluster, expect_in_time
 from cluster_version import RELEASES, active_version, expect_newest_version
-from daemon import CheckSkipped, expect
+from daemon import expect
 from datasets.checks_edits import put
 from forms import random_bytes
 from protection.tolerances import Tolerance

@@ -4,7 +4,7 @@ from catalog import mark
 from client import Client
 from cluster import MIB, expect_in_time
 from cluster_version import active_version, expect_newest_version
-from daemon import CheckSkipped, eventually, expect
+from daemon import eventually, expect
 from datasets.checks_edits import put
 from disks.servers import Servers
 from edit_model.advice import WAIT
@@ -69,7 +69,7 @@ def a_released_cluster_finishes_its_moves_and_comes_to_survive_a_zone(bench):
             expect(found['moving'] == kept, 'the files are %s, expected %s', found['moving'], kept)
             expect(found['replicated'] == saved['replicated'], 'the upgrade has moved replicas')
             expect_fixture_reads(first, roots)
-expect_fixture_reads(last, roots)
+            expect_fixture_reads(last, roots)
 
 
 @expects_errors(DISK_FAULTS)

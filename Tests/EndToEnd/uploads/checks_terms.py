@@ -16,7 +16,7 @@ from cli.checks_resume_client import CountingProxy
 from client import DONE, NO_SPACE, REFUSED, Client
 from cluster import MIB
 from cluster_version import expect_newest_version
-from daemon import CheckSkipped, expect
+from daemon import expect
 from disks.servers import Server, Servers
 from releases.checks_release import mix_with_release, released_daemon, released_version
 from uploads.checks_streams import files
