@@ -14,7 +14,9 @@ let package = Package(
         .library(name: "IngestClient", targets: ["IngestClient"]),
     ],
     dependencies: [
+        .package(url: "https://github.com/apple/swift-algorithms", from: "1.2.1"),
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
+        .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
@@ -59,6 +61,7 @@ let package = Package(
             dependencies: [
                 "AsyncSupport", "CShims", "Spill",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
+                .product(name: "DequeModule", package: "swift-collections"),
             ]),
         .target(
             name: "SharedBuffers",
@@ -85,11 +88,17 @@ let package = Package(
                 .product(name: "NIOHTTP1", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ]),
-        .target(name: "DatasetIndex", dependencies: ["Multiformats", "Spill"]),
+        .target(
+            name: "DatasetIndex",
+            dependencies: [
+                "Multiformats", "Spill",
+                .product(name: "Algorithms", package: "swift-algorithms"),
+            ]),
         .target(
             name: "DatasetEditing",
             dependencies: [
                 "AsyncSupport", "Chunker", "Importer", "Multiformats", "PathAttributes", "Spill",
+                .product(name: "Algorithms", package: "swift-algorithms"),
             ]),
         .target(
             name: "ErasureCoding",
@@ -105,6 +114,7 @@ let package = Package(
                 "AsyncSupport", "Hashing", "Multiformats", "Pinset", "PosixIO", "ShardPlanner",
                 "SharedBuffers", "Spill", "Zstandard",
                 .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "Algorithms", package: "swift-algorithms"),
             ]),
         .target(
             name: "PeerRuntime",
@@ -171,6 +181,7 @@ let package = Package(
                 "Multiformats", "PeerRuntime", "Pinset",
                 "PosixIO", "ReplicatedLog", "ShardPlanner", "ShardStorage", "Spill",
                 .product(name: "Logging", package: "swift-log"),
+                .product(name: "Algorithms", package: "swift-algorithms"),
             ]),
         .target(
             name: "Telemetry",
@@ -204,6 +215,7 @@ let package = Package(
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+                .product(name: "Algorithms", package: "swift-algorithms"),
             ]),
         .target(
             name: "ImportService",

@@ -1,3 +1,4 @@
+import Algorithms
 import Multiformats
 import Spill
 
@@ -119,16 +120,7 @@ package struct IndexReader: Sendable {
     }
 
     private func firstPosition(in range: Range<Int>, where matches: (Key32) -> Bool) throws -> Int {
-        var (low, high) = (range.lowerBound, range.upperBound)
-        while low < high {
-            let middle = (low + high) / 2
-            if matches(try entries(middle..<middle + 1)[0].key) {
-                high = middle
-            } else {
-                low = middle + 1
-            }
-        }
-        return low
+        try range.partitioningIndex { matches(try entries($0..<$0 + 1)[0].key) }
     }
 
     private func records(_ positions: Range<Int>) throws -> [UInt8] {

@@ -139,16 +139,9 @@ struct EtcdLogSegment {
         return bytes
     }
 
-    private static let crcTable: [UInt32] = (0..<256).map { (byte: UInt32) in
-        (0..<8).reduce(byte) { value, _ in (value >> 1) ^ (value & 1 == 0 ? 0 : 0x82F6_3B78) }
-    }
-
     static func crc(of bytes: some Sequence<UInt8>, continuing previous: UInt32) -> UInt32 {
-        let table = crcTable
-        var value = ~previous
-        for byte in bytes {
-            value = table[Int(UInt8(truncatingIfNeeded: value) ^ byte)] ^ (value >> 8)
+        Array(bytes).withUnsafeBytes {
+            UInt32(ReflectedCRC.crc32c.extend(UInt64(previous), by: $0))
         }
-        return ~value
     }
 }

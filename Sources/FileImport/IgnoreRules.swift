@@ -125,7 +125,7 @@ package struct IgnoreRules: Sendable {
             guard rule.isNegated == isNegated else { return false }
             for (component, name) in zip(rule.components, directory) {
                 guard let pattern = component else { return true }
-                guard NamePattern.matches(pattern[...], name[...]) else { return false }
+                guard NamePattern.matches(pattern, name) else { return false }
             }
             return rule.components.count > directory.count
         }
@@ -185,7 +185,7 @@ package struct IgnoreRules: Sendable {
         guard let first = patterns.first else { return names.isEmpty }
         let rest = patterns.dropFirst()
         if let pattern = first {
-            guard let name = names.first, NamePattern.matches(pattern[...], name[...]) else {
+            guard let name = names.first, NamePattern.matches(pattern, name) else {
                 return false
             }
             return matches(rest, names.dropFirst())
@@ -217,115 +217,14 @@ enum NamePattern {
         return name
     }
 
-    static func matches(_ pattern: ArraySlice<UInt8>, _ name: ArraySlice<UInt8>) -> Bool {
-        var (pattern, name) = (pattern, name)
-        // Where to go on when the present try fails: the last star takes one byte more.
-        var retry: (pattern: ArraySlice<UInt8>, name: ArraySlice<UInt8>)?
-        while true {
-            if pattern.first == UInt8(ascii: "*") {
-                pattern = pattern.dropFirst()
-                retry = (pattern, name)
-                continue
-            }
-            if pattern.isEmpty && name.isEmpty { return true }
-            if let byte = name.first, let after = matchedOne(pattern, byte) {
-                pattern = after
-                name = name.dropFirst()
-                continue
-            }
-            guard let last = retry, !last.name.isEmpty else { return false }
-            retry = (last.pattern, last.name.dropFirst())
-            (pattern, name) = (last.pattern, last.name.dropFirst())
-        }
-    }
-
-    /// The pattern behind its first element if that matches `byte`.
-    private static func matchedOne(
-        _ pattern: ArraySlice<UInt8>, _ byte: UInt8
-    ) -> ArraySlice<UInt8>? {
-        switch pattern.first {
-        case nil: return nil
-        case UInt8(ascii: "?"): return pattern.dropFirst()
-        case UInt8(ascii: "["):
-            guard let (isMatch, after) = matchedSet(pattern.dropFirst(), byte), isMatch else {
-                return nil
-            }
-            return after
-        case UInt8(ascii: "\\"):
-            guard let literal = pattern.dropFirst().first else { return nil }
-            return literal == byte ? pattern.dropFirst(2) : nil
-        case let literal?:
-            return literal == byte ? pattern.dropFirst() : nil
-        }
-    }
-
-    /// A set such as `a-z]`; nil when it never ends, or names a class that there is not: nothing matches it.
-    private static func matchedSet(
-        _ pattern: ArraySlice<UInt8>, _ byte: UInt8
-    ) -> (isMatch: Bool, after: ArraySlice<UInt8>)? {
-        var rest = pattern
-        let isNegated = rest.first == UInt8(ascii: "!") || rest.first == UInt8(ascii: "^")
-        if isNegated { rest = rest.dropFirst() }
-        var isMatch = false
-        var isFirst = true
-        while isFirst || rest.first != UInt8(ascii: "]") {
-            isFirst = false
-            if let (name, after) = className(rest) {
-                guard let isMember = isMember(byte, ofClass: name) else { return nil }
-                isMatch = isMatch || isMember
-                rest = after
-                continue
-            }
-            guard let low = takeLiteral(&rest) else { return nil }
-            var high = low
-            if rest.first == UInt8(ascii: "-"), let end = rest.dropFirst().first,
-                end != UInt8(ascii: "]")
-            {
-                rest = rest.dropFirst()
-                guard let last = takeLiteral(&rest) else { return nil }
-                high = last
-            }
-            if low <= byte && byte <= high { isMatch = true }
-        }
-        return (isMatch != isNegated, rest.dropFirst())
+    /// The programs keep the C locale, so a wildcard stands for bytes.
+    static func matches(_ pattern: [UInt8], _ name: [UInt8]) -> Bool {
+        func terminated(_ bytes: [UInt8]) -> [CChar] { bytes.map(CChar.init(bitPattern:)) + [0] }
+        return fnmatch(terminated(pattern), terminated(name), 0) == 0
     }
 
     private static func takeLiteral(_ pattern: inout ArraySlice<UInt8>) -> UInt8? {
         if pattern.first == UInt8(ascii: "\\") { pattern = pattern.dropFirst() }
         return pattern.popFirst()
-    }
-
-    /// The name of a class such as `[:digit:]`, and what follows it.
-    private static func className(
-        _ pattern: ArraySlice<UInt8>
-    ) -> (name: String, after: ArraySlice<UInt8>)? {
-        guard pattern.starts(with: "[:".utf8),
-            let end = pattern.dropFirst(2).firstIndex(of: UInt8(ascii: "]")),
-            end > pattern.startIndex + 2, pattern[end - 1] == UInt8(ascii: ":")
-        else { return nil }
-        let name = pattern[pattern.startIndex + 2..<end - 1]
-        return (String(decoding: name, as: UTF8.self), pattern[(end + 1)...])
-    }
-
-    /// In ASCII; `nil` where there is no such class.
-    private static func isMember(_ byte: UInt8, ofClass name: String) -> Bool? {
-        let character = Int32(byte & 0x7F)
-        let isMember: Int32
-        switch name {
-        case "alnum": isMember = isalnum(character)
-        case "alpha": isMember = isalpha(character)
-        case "blank": isMember = isblank(character)
-        case "cntrl": isMember = iscntrl(character)
-        case "digit": isMember = isdigit(character)
-        case "graph": isMember = isgraph(character)
-        case "lower": isMember = islower(character)
-        case "print": isMember = isprint(character)
-        case "punct": isMember = ispunct(character)
-        case "space": isMember = isspace(character)
-        case "upper": isMember = isupper(character)
-        case "xdigit": isMember = isxdigit(character)
-        default: return nil
-        }
-        return byte < 0x80 && isMember != 0
     }
 }

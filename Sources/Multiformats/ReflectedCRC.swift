@@ -1,8 +1,8 @@
 /// A reflected CRC of up to 64 bits that starts with all ones and is inverted at the end.
-struct ReflectedCRC: Sendable {
-    static let crc32 = ReflectedCRC(polynomial: 0xEDB8_8320, width: 32)
-    static let crc32c = ReflectedCRC(polynomial: 0x82F6_3B78, width: 32)
-    static let crc64nvme = ReflectedCRC(polynomial: 0x9A6C_9329_AC4B_C9B5, width: 64)
+package struct ReflectedCRC: Sendable {
+    package static let crc32 = ReflectedCRC(polynomial: 0xEDB8_8320, width: 32)
+    package static let crc32c = ReflectedCRC(polynomial: 0x82F6_3B78, width: 32)
+    package static let crc64nvme = ReflectedCRC(polynomial: 0x9A6C_9329_AC4B_C9B5, width: 64)
 
     private let polynomial: UInt64
     private let width: Int
@@ -22,7 +22,7 @@ struct ReflectedCRC: Sendable {
     }
 
     /// Extends a CRC by 16 bytes per step (Kounavis and Berry's slicing). The empty message has 0.
-    func extend(_ crc: UInt64, by bytes: UnsafeRawBufferPointer) -> UInt64 {
+    package func extend(_ crc: UInt64, by bytes: UnsafeRawBufferPointer) -> UInt64 {
         let ones = UInt64.max >> (64 - width)
         return tables.withUnsafeBufferPointer { tables in
             let table = tables.baseAddress!
@@ -43,7 +43,7 @@ struct ReflectedCRC: Sendable {
     }
 
     /// The CRC of two concatenated messages: the first times x^(8n), plus the second.
-    func combine(_ first: UInt64, _ second: UInt64, secondByteCount: Int) -> UInt64 {
+    package func combine(_ first: UInt64, _ second: UInt64, secondByteCount: Int) -> UInt64 {
         var (shifted, power, rest) = (first, UInt64(1) << (width - 9), secondByteCount)
         while rest > 0 {
             if rest & 1 == 1 { shifted = multiply(shifted, power) }

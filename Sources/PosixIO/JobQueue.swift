@@ -1,3 +1,5 @@
+import DequeModule
+
 /// The jobs and threads of a `WorkerPool`. The threads retain the queue, but not the pool.
 final class JobQueue: Sendable {
     struct Job: Sendable {
@@ -7,7 +9,7 @@ final class JobQueue: Sendable {
     }
 
     private struct State {
-        var waiting = JobRing()
+        var waiting = Deque<Job>()
         /// By thread number.
         var running: [Int: Job] = [:]
         var threads: [PosixThread] = []
@@ -19,7 +21,7 @@ final class JobQueue: Sendable {
         /// When a job last completed, or arrived at an idle pool.
         var lastProgress = ContinuousClock.now
 
-        var isIdle: Bool { waiting.count == 0 && running.isEmpty }
+        var isIdle: Bool { waiting.isEmpty && running.isEmpty }
     }
 
     let threadLimit: Int
@@ -68,7 +70,7 @@ final class JobQueue: Sendable {
             state.failure = error
             var jobs = Array(state.running.values)
             for _ in 0..<state.waiting.count {
-                guard let job = state.waiting.removeFirst() else { break }
+                guard let job = state.waiting.popFirst() else { break }
                 if job.abort == nil { state.waiting.append(job) } else { jobs.append(job) }
             }
             return jobs
@@ -113,7 +115,7 @@ final class JobQueue: Sendable {
     /// - Returns: `false` if the queue is closed and empty.
     private func runNext(on number: Int) -> Bool {
         let (job, spare) = state.wait { state -> (Job?, Int?)? in
-            guard let job = state.waiting.removeFirst() else {
+            guard let job = state.waiting.popFirst() else {
                 return state.isClosed ? (nil, nil) : nil
             }
             state.running[number] = Job(run: {}, abort: job.abort)
@@ -133,31 +135,5 @@ final class JobQueue: Sendable {
             return state.running.removeValue(forKey: number)
         }
         return true
-    }
-}
-
-/// A growing ring buffer of jobs.
-private struct JobRing {
-    private(set) var count = 0
-    private var ring: [JobQueue.Job?] = Array(repeating: nil, count: 64)
-    private var head = 0
-
-    mutating func append(_ job: JobQueue.Job) {
-        if count == ring.count {
-            ring = Array(ring[head...] + ring[..<head]) + Array(repeating: nil, count: count)
-            head = 0
-        }
-        ring[(head + count) % ring.count] = job
-        count += 1
-    }
-
-    mutating func removeFirst() -> JobQueue.Job? {
-        guard count > 0 else { return nil }
-        defer {
-            ring[head] = nil
-            head = (head + 1) % ring.count
-            count -= 1
-        }
-        return ring[head]
     }
 }

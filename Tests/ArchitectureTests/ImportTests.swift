@@ -11,7 +11,7 @@ struct ImportTests {
         "Chunker": [],
         "Importer": ["Chunker", "Multiformats", "Spill"],
         "Unpacking": ["CZlib", "Importer", "Spill", "SystemCodecs", "Zstandard"],
-        "DatasetIndex": ["Multiformats", "Spill"],
+        "DatasetIndex": ["Algorithms", "Multiformats", "Spill"],
         "S3Protocol": [
             "CLibcrypto", "CSHA256", "CZlib", "IngestAPI", "Multiformats", "PathAttributes",
         ],
@@ -45,7 +45,8 @@ struct ImportTests {
     /// It awaits its caller's blocks, so the rule against `await` cannot apply to it.
     @Test func datasetEditingImportsNoInputOrOutput() throws {
         let allowed = [
-            "AsyncSupport", "Chunker", "Importer", "Multiformats", "PathAttributes", "Spill",
+            "Algorithms", "AsyncSupport", "Chunker", "Importer", "Multiformats", "PathAttributes",
+            "Spill",
             "Synchronization",
         ]
         for (file, module) in try imports(of: "DatasetEditing") {

@@ -7,10 +7,11 @@ struct TypedInputTests {
     func everyEncodingGivesTheSameLines(ending: String, mark: String) throws {
         let text = mark + ["# é", "", " \tone\u{A0}", mark + "two 🙂"].joined(separator: ending)
         let pairs: [[UInt8]] = text.utf16.map { [UInt8($0 / 256), UInt8($0 % 256)] }
-        let encodings: [[UInt8]] = [
-            Array(text.utf8), pairs.flatMap { $0 }, pairs.flatMap { $0.reversed() },
-        ]
-        for bytes in encodings {
+        let utf16: [[UInt8]] = [pairs.flatMap { $0 }, pairs.flatMap { $0.reversed() }]
+        for bytes in utf16 where mark.isEmpty {
+            #expect(throws: TextFileError.notText(line: 1)) { try TextFile.lines(bytes) }
+        }
+        for bytes in [Array(text.utf8)] + (mark.isEmpty ? [] : utf16) {
             let lines = try TextFile.lines(bytes)
             #expect(lines.map(\.text) == ["# é", "one", "two 🙂"])
             #expect(lines.map(\.number) == [1, 3, 4])

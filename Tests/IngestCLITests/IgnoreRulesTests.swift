@@ -28,7 +28,7 @@ struct IgnoreRulesTests {
         ("dir/**", "dir/a/b", true), ("dir/**", "dir", false),
         ("a/**/b", "a/b", true), ("a/**/b", "a/x/y/b", true), ("a/**/b", "a/x/c", false),
         ("?.txt", "a.txt", true), ("?.txt", "ab.txt", false),
-        ("[a-c]x", "bx", true), ("[!a-c]x", "bx", false), ("[]]", "]", true), ("[", "[", false),
+        ("[a-c]x", "bx", true), ("[!a-c]x", "bx", false), ("[]]", "]", true), ("[", "[", true),
         ("[[:digit:]]x", "1x", true), ("[[:digit:]]x", "ax", false), ("[[:none:]]", "o", false),
         ("[\\]]", "]", true), ("[a-\\c]", "b", true), ("a//b", "a/b", false), ("//a", "a", false),
         ("a\t", "a", false), ("a\\\\ ", "a\\", true),

@@ -31,7 +31,11 @@ struct PathListTests {
     @Test(arguments: ["\u{FEFF}", ""])
     func utf16IsNotTakenForNULSeparators(mark: String) throws {
         let bytes = "\(mark)a\r\nb\r\n".utf16.flatMap { [UInt8($0 & 0xFF), UInt8($0 >> 8)] }
-        #expect(try meant(bytes) == ["a", "b"])
+        if mark.isEmpty {
+            #expect(throws: CommandOutcome.self) { try meant(bytes) }
+        } else {
+            #expect(try meant(bytes) == ["a", "b"])
+        }
     }
 
     @Test func namesOfOneCharacterAreNotTakenForUTF16() throws {

@@ -23,7 +23,7 @@ struct ConfigurationReferenceTests {
         - **Durations** combine `ms`, `s`, `m`, `h`, `d` and `w`: `7d`, `1h30m`. In settings, a plain number means seconds,
           and gets a warning if that is improbable. An `audit.retention` without a unit deletes no entry.
           Timers range from `50ms` to `1h`.
-        - **Files** may be UTF-8 or UTF-16, with or without a byte order mark, and with any line ending.
+        - **Files** may be UTF-8, or UTF-16 with a byte order mark, and may have any line ending.
 
         """
 

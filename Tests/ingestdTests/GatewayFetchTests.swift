@@ -102,7 +102,7 @@ import Testing
         ("-1", nil), ("soon", nil), ("", nil),
     ])
     func retryAfterIsSecondsOrADate(text: String, seconds: Int?) {
-        let delay = RetryAfter.delay(text, now: Date(timeIntervalSince1970: 30))
+        let delay = RetryAfter.delay(text, now: WallTime(seconds: 30))
         #expect(delay == seconds.map { .seconds($0) })
     }
 

@@ -1,3 +1,5 @@
+import Algorithms
+
 extension UInt8 {
     static let slash = UInt8(ascii: "/")
 }
@@ -14,11 +16,6 @@ extension [UInt8] {
 extension RandomAccessCollection where Index == Int {
     /// The elements of a sorted array whose keys are not below `bound`.
     package func suffix(from bound: [UInt8], by key: (Element) -> [UInt8]) -> SubSequence {
-        var (low, high) = (startIndex, endIndex)
-        while low < high {
-            let middle = (low + high) / 2
-            if key(self[middle]).precedes(bound) { low = middle + 1 } else { high = middle }
-        }
-        return self[low...]
+        self[partitioningIndex { !key($0).precedes(bound) }...]
     }
 }

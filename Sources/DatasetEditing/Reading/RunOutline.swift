@@ -1,3 +1,4 @@
+import Algorithms
 import Multiformats
 
 /// The paths of one node of a run, and the links of a branch.
@@ -37,16 +38,8 @@ final class RunOutline: Sendable {
 
     /// The index of the first key that is not below `bound`; `nil` if there is none.
     func index(from bound: [UInt8]) -> Int? {
-        var (low, high) = (0, count)
-        while low < high {
-            let middle = (low + high) / 2
-            if key(at: middle).lexicographicallyPrecedes(bound) {
-                low = middle + 1
-            } else {
-                high = middle
-            }
-        }
-        return low < count ? low : nil
+        let index = (0..<count).partitioningIndex { !key(at: $0).lexicographicallyPrecedes(bound) }
+        return index < count ? index : nil
     }
 }
 

@@ -1,5 +1,4 @@
 import AsyncHTTPClient
-import Foundation
 import IngestAPI
 import NIOCore
 import NIOHTTP1
@@ -47,7 +46,7 @@ struct SourceResponse: Sendable {
 
     /// - Parameter detail: Follows the status in the reason.
     func fault(detail: String = "") -> SourceFault {
-        let pause = headers.first(name: "Retry-After").flatMap { RetryAfter.delay($0, now: Date()) }
+        let pause = headers.first(name: "Retry-After").flatMap { RetryAfter.delay($0, now: .now) }
         let kind: SourceFault.Kind =
             switch status {
             case 412, 416: .changed

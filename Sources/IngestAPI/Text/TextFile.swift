@@ -1,5 +1,5 @@
-/// Reads a text file as editors and shells save it: UTF-8 or UTF-16, with or without a byte order
-/// mark, and with LF, CRLF or CR line endings.
+/// Reads a text file as editors and shells save it: UTF-8, or the encoding that its byte order mark
+/// names, with LF, CRLF or CR line endings.
 package enum TextFile {
     package struct Line: Equatable, Sendable {
         /// The number that an editor shows, starting at 1.
@@ -64,10 +64,9 @@ package enum TextFile {
     private static func transcoded(_ bytes: [UInt8]) throws(TextFileError) -> [UInt8] {
         guard bytes.count >= 2 else { return bytes }
         let highByte: Int
-        // Without a mark, UTF-16 is recognised by the zero byte of a leading ASCII character.
         switch (bytes[0], bytes[1]) {
-        case (0xFF, 0xFE), (1...0x7F, 0): highByte = 1
-        case (0xFE, 0xFF), (0, 1...0x7F): highByte = 0
+        case (0xFF, 0xFE): highByte = 1
+        case (0xFE, 0xFF): highByte = 0
         default: return bytes
         }
         guard bytes.count.isMultiple(of: 2) else { throw .invalidUTF16 }

@@ -31,7 +31,7 @@ package struct ServiceConfiguration: Sendable {
     /// - Throws: `badAddress` when `address` is not `http://` or `https://` with a host.
     package init(address: String) throws(ClientError) {
         let address = TextFile.trimmed(address)
-        let separator = address.range(of: "://")
+        let separator = address.firstRange(of: "://")
         let scheme = separator.map { address[..<$0.lowerBound].lowercased() }
         guard let separator, let scheme, scheme == "http" || scheme == "https" else {
             throw .badAddress(address, reason: "the scheme must be http:// or https://")
@@ -45,7 +45,8 @@ package struct ServiceConfiguration: Sendable {
         guard !rest.prefix(while: { $0 != "/" }).contains("@") else {
             throw .badAddress(address, reason: "it cannot contain credentials; use --token-file")
         }
-        guard !rest.prefix(while: { $0 != "/" }).contains(","), String(rest).range(of: "/,") == nil
+        guard !rest.prefix(while: { $0 != "/" }).contains(","),
+            String(rest).firstRange(of: "/,") == nil
         else {
             throw .badAddress(address, reason: "each address of a list needs its own scheme")
         }
@@ -61,26 +62,12 @@ package struct ServiceConfiguration: Sendable {
     package static func all(in list: String) throws(ClientError) -> [ServiceConfiguration] {
         var addresses: [String] = []
         for part in list.split(separator: ",", omittingEmptySubsequences: false).map(String.init) {
-            if addresses.isEmpty || part.range(of: "://") != nil {
+            if addresses.isEmpty || part.firstRange(of: "://") != nil {
                 addresses.append(part)
             } else {
                 addresses[addresses.count - 1] += "," + part
             }
         }
         return try addresses.map(ServiceConfiguration.init)
-    }
-}
-
-extension String {
-    /// First occurrence of `pattern`; the standard library has this only with Foundation.
-    fileprivate func range(of pattern: String) -> Range<Index>? {
-        var start = startIndex
-        while start < endIndex {
-            if self[start...].hasPrefix(pattern) {
-                return start..<index(start, offsetBy: pattern.count)
-            }
-            start = index(after: start)
-        }
-        return nil
     }
 }

@@ -1,5 +1,4 @@
 import AsyncHTTPClient
-import Foundation
 import IngestAPI
 import Multiformats
 import NIOCore
@@ -61,7 +60,7 @@ private struct HTTPGateway: Gateway {
             // The caller limits the wait for each block.
             let response = try await client.execute(request, deadline: .distantFuture)
             let delay = response.headers.first(name: "Retry-After").flatMap {
-                RetryAfter.delay($0, now: Date())
+                RetryAfter.delay($0, now: .now)
             }
             return GatewayResponse(
                 status: Int(response.status.code), retryAfter: delay, body: response.body

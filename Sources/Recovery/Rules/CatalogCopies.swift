@@ -1,3 +1,4 @@
+import Algorithms
 import Multiformats
 import Pinset
 import ShardPlanner
@@ -192,13 +193,6 @@ struct CatalogCopies {
 extension SavedCatalog {
     /// A root can have millions of claims.
     fileprivate func lists(other id: ClaimID) -> Bool {
-        var range = otherClaims.indices
-        while !range.isEmpty {
-            let middle = range.lowerBound + range.count / 2
-            if otherClaims[middle] == id { return true }
-            range =
-                otherClaims[middle] < id ? middle + 1..<range.upperBound : range.lowerBound..<middle
-        }
-        return false
+        otherClaims[otherClaims.partitioningIndex { $0 >= id }...].first == id
     }
 }

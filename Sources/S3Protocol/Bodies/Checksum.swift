@@ -1,4 +1,5 @@
 import CZlib
+import Multiformats
 
 package enum ChecksumAlgorithm: String, CaseIterable, Sendable {
     case crc32 = "CRC32"

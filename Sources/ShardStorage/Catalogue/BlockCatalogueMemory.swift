@@ -1,3 +1,5 @@
+import Algorithms
+
 /// The entries of the latest shards: two parallel arrays, sorted by key, then by serial.
 struct BlockCatalogueMemory: Sendable {
     private(set) var keys: [UInt64] = []
@@ -10,15 +12,10 @@ struct BlockCatalogueMemory: Sendable {
     func covers(_ serial: UInt32) -> Bool { shards.contains { $0.serial == serial } }
 
     func appendSerials(for key: UInt64, to found: inout [UInt32]) {
-        var low = 0
-        var high = keys.count
-        while low < high {
-            let middle = (low + high) / 2
-            if keys[middle] < key { low = middle + 1 } else { high = middle }
-        }
-        while low < keys.count, keys[low] == key {
-            found.append(keySerials[low])
-            low += 1
+        var index = keys.partitioningIndex { $0 >= key }
+        while index < keys.count, keys[index] == key {
+            found.append(keySerials[index])
+            index += 1
         }
     }
 

@@ -1,3 +1,4 @@
+import Algorithms
 import Glibc
 import PosixIO
 import Spill
@@ -69,14 +70,9 @@ final class BlockCatalogueRun: Sendable {
 
     /// `nil` if the run does not cover the shard.
     func entryCount(of serial: UInt32) -> Int? {
-        var low = 0
-        var high = shards.count
-        while low < high {
-            let middle = (low + high) / 2
-            if shards[middle].serial < serial { low = middle + 1 } else { high = middle }
-        }
-        guard low < shards.count, shards[low].serial == serial else { return nil }
-        return Int(shards[low].entryCount)
+        let index = shards.partitioningIndex { $0.serial >= serial }
+        guard index < shards.count, shards[index].serial == serial else { return nil }
+        return Int(shards[index].entryCount)
     }
 
     func appendSerials(for key: UInt64, to found: inout [UInt32]) throws(IOError) {

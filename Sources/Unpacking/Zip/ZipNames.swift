@@ -7,10 +7,6 @@ package struct ZipNames {
         + "are garbled, repeat with --name-encoding, such as cp932, gbk, big5 or cp866"
 
     private static let (slash, backslash) = (UInt8(ascii: "/"), UInt8(ascii: "\\"))
-    private static let codePage437 = Array(
-        ("ÇüéâäàåçêëèïîìÄÅÉæÆôöòûùÿÖÜ¢£¥₧ƒáíóúñÑªº¿⌐¬½¼¡«»░▒▓│┤╡╢╖╕╣║╗╝╜╛┐"
-            + "└┴┬├─┼╞╟╚╔╩╦╠═╬╧╨╤╥╙╘╒╓╫╪┘┌█▄▌▐▀αßΓπΣσµτΦΘΩδ∞φε∩≡±≥≤⌠⌡÷≈°∙·√ⁿ²■\u{A0}")
-            .unicodeScalars)
 
     private let codePage: CodePage?
     private let didGuess: () -> Void
@@ -37,9 +33,14 @@ package struct ZipNames {
         } else if isFromWindows, !isUTF8, String(validating: stored, as: UTF8.self) == nil {
             didGuess()
             // In a double-byte encoding, a backslash can be the second half of a character.
-            return zip([0] + stored, stored).flatMap { previous, byte -> [UInt8] in
-                if byte >= 0x80 { return Array(Self.codePage437[Int(byte) - 0x80].utf8) }
-                return [separates && byte == Self.backslash && previous < 0x80 ? Self.slash : byte]
+            let separated = zip([0] + stored, stored).map { previous, byte in
+                separates && byte == Self.backslash && previous < 0x80 ? Self.slash : byte
+            }
+            do {
+                if let decoded = try CodePage("cp437").decode(separated) { return decoded }
+            } catch {
+                throw .invalidMember(
+                    name: stored, reason: "this system's iconv lacks code page 437")
             }
         }
         return separates ? name.map { $0 == Self.backslash ? Self.slash : $0 } : name

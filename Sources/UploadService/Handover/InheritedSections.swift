@@ -1,3 +1,4 @@
+import Algorithms
 import Multiformats
 import ShardReading
 import Spill
@@ -135,13 +136,6 @@ final class InheritedSections: @unchecked Sendable {
 
     /// The last shard that starts at or before the section.
     private func shard(ofSection number: Int) -> Int {
-        var candidates = shardStarts.indices
-        while candidates.count > 1 {
-            let middle = candidates.lowerBound + candidates.count / 2
-            candidates =
-                shardStarts[middle] <= number
-                ? middle..<candidates.upperBound : candidates.lowerBound..<middle
-        }
-        return candidates.lowerBound
+        max(0, shardStarts.partitioningIndex { $0 > number } - 1)
     }
 }
