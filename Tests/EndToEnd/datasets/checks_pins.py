@@ -114,7 +114,7 @@ def one_peer_holds_back_the_cluster_version(bench):
         first.restart()
         root = upload(first.api, b'A', name='data')
         client = Client(bench, first.api)
-        update = 'pin', 'update', 'data', '--name', 'new', '--replication', 'auto'
+        update = 'pin', 'update', 'data', '--name', 'new', '--copies', 'auto'
         message = client.run(*update, status=REFUSED)[1]
         expect(second.id in message and first.id not in message, 'the wrong peers are named: %s', message)
         del second.environment[setting]

@@ -1,6 +1,5 @@
 """Compatibility with earlier releases: their data directories, and their daemons beside this one."""
 import datetime
-import json
 import os
 import pathlib
 import re
@@ -20,7 +19,7 @@ from datasets.checks_edits import put
 from durability.checks_restore import run
 from client import Client
 from cluster import Cluster, VotingCluster, copies, dataset, entries, expect_in_time
-from cluster_version import NEWEST_VERSION, OLDEST_SERVED_VERSION, RELEASES, active_version, expect_newest_version
+from cluster_version import OLDEST_SERVED_VERSION, RELEASES, active_version, expect_newest_version
 from daemon import InputMissing, eventually, expect, is_index
 from forms import add
 from release_fixtures import (
@@ -161,9 +160,9 @@ def restore_and_rebuild(bench, release):
     daemon, _ = standalone_fixture(bench, release)
     forget_state(daemon)
     run(daemon, 'rebuild')
-    version = json.loads(run(daemon, 'state', 'check'))['cluster_version']
-    expect(version == NEWEST_VERSION, 'the rebuilt state has cluster version %d', version)
     rebuilt = recorded_pins(daemon.start())
+    expect('version activated' not in daemon.log_text, 'the rebuilt state has an earlier cluster version')
+    expect_newest_version(daemon)
     expect(restored.items() <= rebuilt.items(), 'the pins are %s, expected %s', rebuilt, restored)
     daemon.stop()
 
