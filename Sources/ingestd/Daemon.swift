@@ -31,7 +31,7 @@ final class Daemon: Sendable {
     private let lock: DirectoryLock
     let peer: LocalPeer
     let reader: BlockReader
-    let api: APIService
+    let api: DaemonAPI
     let s3: S3Service
     /// `nil` for a machine that is alone.
     private let cluster: ClusterConnection?
@@ -139,22 +139,19 @@ final class Daemon: Sendable {
         let jobs = try BackgroundJobs(configuration, peer: peer, reader: reader)
         maintain = jobs.maintain
         let s3Settings = S3Settings(configuration, identity: identity)
-        api = APIService(
+        let service = APIService(
             peer: peer, settings: APISettings(configuration, s3: s3Settings), reader: reader,
             scrubber: jobs.scrubber, compactor: jobs.compactor, drafts: jobs.drafts,
             repairer: jobs.repairer,
             workers: peer.workers,
             slabs: SlabPool(spareCount: budget.scaled(20)),
             etcd: cluster?.probes ?? EtcdProbes())
+        api = DaemonAPI(service, peer: peer, reader: reader, configuration: configuration)
         s3 = S3Service(
-            api.listenerServices, settings: s3Settings,
+            service.listenerServices, settings: s3Settings,
             multipartExpiry: configuration.s3.multipartExpiry,
             interval: configuration.timers.housekeeping)
-        workers =
-            jobs.all + s3.workers + [
-                FetchWorker(fetcher: api.fetcher, settings: configuration.fetch)
-            ]
-            + [api.imports.worker, api.retention, api.revocations].compactMap { $0 }
+        workers = jobs.all + s3.workers + api.workers
         let reads = PeerReadService(
             reader: reader, makeReadable: { [peer] in try await peer.makeReadable() })
         responder = cluster.map { [peer, api, s3, reader] cluster in
@@ -257,7 +254,7 @@ final class Daemon: Sendable {
     /// What a peer does besides once it is ready.
     @Sendable private func workBesides() async throws {
         try await withThrowingDiscardingTaskGroup { group in
-            group.addTask { [self] in try await api.uploads.sweep() }
+            group.addTask { [self] in try await api.service.uploads.sweep() }
             group.addTask { [self] in try await peer.workers.run(workers) }
             group.addTask { [self] in try await names.follow(peer.driver) }
             group.addTask { [self] in

@@ -150,7 +150,7 @@ import Testing
             _ = try await team.store(second.archive(omitting: first), onBase)
             let third = first.setting("d5", "new", to: "third")
             let blocks = Dictionary(uniqueKeysWithValues: try third.blocks())
-            let base = try await api.daemon.api.maker.bases.open(
+            let base = try await api.daemon.api.service.maker.bases.open(
                 .reference(second.root().description, owner: nil), token: nil)
             let walk = FetchWalk(
                 root: try third.root(), scratch: MemoryScratch(),

@@ -10,7 +10,7 @@ import Testing
 
 @Suite(.serialized) struct RetentionRouteTests {
     private func worker(of api: InProcessAPI) throws -> RetentionWorker {
-        try #require(api.daemon.api.retention as? RetentionWorker)
+        try #require(api.daemon.api.service.retention as? RetentionWorker)
     }
 
     @Test func aDryRunGivesReasonsAndRemovesNothing() async throws {

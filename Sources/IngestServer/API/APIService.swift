@@ -1,7 +1,7 @@
 import ClusterCore
 import EditService
+import Hummingbird
 import ImportPipeline
-import ImportService
 import Logging
 import Multiformats
 import PeerRuntime
@@ -10,19 +10,18 @@ import ShardStorage
 import Telemetry
 import UploadService
 
-/// Assembles the route table from a peer's parts.
+/// Assembles the API's routes from a peer's parts, and shares those parts with optional interfaces.
 package final class APIService: Sendable {
-    package let responder: APIResponder
-    /// The same API with the responses that ipfs-cluster-ctl needs.
-    package let compatibilityResponder: APIResponder
     package let uploads: OpenUploads
     package let maker: UploadMaker
     package let listenerServices: ListenerServices
-    package let fetcher: PinFetcher
-    package let imports: Imports
     package let retention: any BackgroundWorker
-    /// `nil` without access control.
-    package let revocations: (any BackgroundWorker)?
+    let resolver: RootResolver
+    let monitor: HealthMonitor
+    let catalog: CatalogRoutes
+    let startRepair: @Sendable () -> Void
+    /// Has every route but those of pins, which can lead to a fetch.
+    private let partialResponder: APIResponder
 
     package init(
         peer: LocalPeer, settings: APISettings, reader: BlockReader, scrubber: Scrubber,
@@ -51,17 +50,8 @@ package final class APIService: Sendable {
             maker: maker, lease: settings.uploadLease,
             sweepInterval: peer.settings.timers.housekeeping,
             onAbandoned: { metrics.uploadAbandoned() })
-        fetcher = PinFetcher(uploads: uploads, maker: maker, timeout: settings.fetch.timeout)
-        revocations = access.map { [uploads, fetcher] in
-            RevocationWorker(access: $0, uploads: uploads, fetcher: fetcher, maker: maker)
-        }
-        imports = Imports(maker: maker, reader: reader, slabs: slabs, settings: settings.imports) {
-            error in
-            let problem = Problem(error)
-            return (problem.code, problem.message)
-        }
-        let fetches = FetchRoutes(fetcher: fetcher)
         let startRepair: @Sendable () -> Void = { repairer?.expedite() }
+        self.startRepair = startRepair
         let monitor = HealthMonitor(
             localID: peer.id, driver: driver, liveness: peer.liveness, clock: peer.clock.local,
             isClustered: peer.client != nil, defaults: defaults,
@@ -71,6 +61,7 @@ package final class APIService: Sendable {
             tokenFileFailure: settings.tokenFileFailure,
             tokenLinesWithoutScopes: settings.tokenLinesWithoutScopes,
             repairProgress: { repairer?.progress ?? RepairProgress() })
+        self.monitor = monitor
         let refusals = RefusalDetails(driver: driver, owners: owners, monitor: monitor)
         let collector = MetricsCollector(
             metrics: metrics, localID: peer.id, driver: driver, monitor: monitor,
@@ -78,7 +69,7 @@ package final class APIService: Sendable {
             certificateExpiry: settings.certificateExpiry)
         let content = Self.reportingDamage(reader, to: metrics, log: log)
         let rates = settings.requestRate.map(RequestRates.init)
-        let resolver = RootResolver(driver: driver, reader: content) {
+        resolver = RootResolver(driver: driver, reader: content) {
             try await peer.makeReadable()
         }
         let editor = ClaimEditor(
@@ -101,8 +92,7 @@ package final class APIService: Sendable {
             peer: peer.id, editor: editor, interval: peer.settings.timers.housekeeping
         ) { try await monitor.offlinePeers() }
         let views = StateViews(driver: driver, history: peer.history, monitor: monitor)
-        let pins = PinRoutes(editor: editor, resolver: resolver) { try await fetches.submit($0) }
-        let catalog = CatalogRoutes(
+        catalog = CatalogRoutes(
             editor: editor, resolver: resolver, views: views, maker: maker,
             lockLimit: settings.lockLimit, defaultDraft: settings.defaultDraft,
             commitInterval: peer.settings.timers.housekeeping)
@@ -111,19 +101,15 @@ package final class APIService: Sendable {
                 uploads: uploads, maker: maker, slots: slots, admission: admission,
                 metrics: metrics, monitor: monitor, refusals: refusals
             ).routes,
-            fetches.routes,
-            pins.routes,
             catalog.routes,
             EditRoutes(catalog: catalog).routes,
             DraftRoutes(catalog: catalog).routes,
-            ImportRoutes(imports: imports, catalog: catalog, services: listenerServices).routes,
             DraftContentRoutes(catalog: catalog, metrics: metrics).routes,
             PinStatusRoutes(driver: driver, monitor: monitor, startRepair: startRepair).routes,
-            PinningServiceRoutes(localID: peer.id, fetcher: fetcher).routes,
-            KuboPinRoutes(fetcher: fetcher, reader: content).routes,
-            Self.contentRoutes(
-                of: peer, reader: content, resolver: resolver, listing: settings.listing,
-                metrics: metrics),
+            ContentRoute(reader: content, metrics: metrics, defaultListing: settings.listing)
+                .routes,
+            EntryRoutes(reader: content).routes,
+            FilePlacementRoutes(reader: content, driver: driver).routes,
             Self.clusterRoutes(of: peer, views: views, scrubber: scrubber, shards: reader.shards),
             CompactionRoutes(compactor: compactor).routes,
             TokenRoutes(
@@ -140,35 +126,27 @@ package final class APIService: Sendable {
             WorkerRoutes(registry: workers).routes,
             PageRoutes().routes,
         ]
-        let table = RouteTable(Array(groups.joined()))
-        let writes = CompatibleWriteRoutes(
-            native: table, reader: content, fetcher: fetcher)
-        let statuses = CompatibleStatusRoutes(
-            driver: driver, monitor: monitor, fetcher: fetcher, startRepair: startRepair)
-        var shared = Self.makeResponder(
-            for: table, of: peer, settings: settings, access: access, rates: rates,
+        partialResponder = Self.makeResponder(
+            for: RouteTable(Array(groups.joined())), of: peer, settings: settings, access: access,
+            rates: rates,
             resolver: resolver, requestLog: requestLog, admission: admission, refusals: refusals)
-        responder = shared
-        shared.table = table.overriding(writes.routes + statuses.routes + InapplicableRoutes.routes)
-        compatibilityResponder = shared
     }
 
-    private static func contentRoutes(
-        of peer: LocalPeer, reader: BlockReader, resolver: RootResolver, listing: ListingFormat,
-        metrics: DaemonMetrics
-    ) -> [Route] {
-        let groups: [[Route]] = [
-            ContentRoute(reader: reader, metrics: metrics, defaultListing: listing).routes,
-            KuboContentRoutes(
-                reader: reader, resolver: resolver, scratch: peer.storage.scratch, metrics: metrics
-            )
-            .routes,
-            ProviderRoutes(localID: peer.id, reader: reader).routes,
-            EntryRoutes(reader: reader).routes,
-            FilePlacementRoutes(reader: reader, driver: peer.driver)
-                .routes,
-        ]
-        return Array(groups.joined())
+    /// - Parameter fetch: Queues a fetch if a request for a pin asks for one.
+    package func makeResponder(
+        adding routes: [Route], fetch: @escaping @Sendable (APICall) async throws -> Response?
+    ) -> APIResponder {
+        let pins = PinRoutes(editor: listenerServices.editor, resolver: resolver, fetch: fetch)
+        var responder = partialResponder
+        responder.table = RouteTable(responder.table.routes + pins.routes + routes)
+        return responder
+    }
+
+    /// `nil` without access control.
+    package func makeRevocationWorker(fetches: any RevocableWork) -> (any BackgroundWorker)? {
+        listenerServices.access.map {
+            RevocationWorker(access: $0, uploads: uploads, fetches: fetches, maker: maker)
+        }
     }
 
     private static func clusterRoutes(
@@ -189,10 +167,8 @@ package final class APIService: Sendable {
                 localID: id, localName: peer.settings.name, driver: driver, scrubber: scrubber,
                 shards: shards
             ).routes,
-            ClusterHealthRoutes(monitor: monitor).routes,
             RecoveryRoutes(peer: peer, monitor: monitor).routes,
             AuditRoutes(driver: driver).routes,
-            KuboNodeRoutes(localID: id, driver: driver).routes,
         ]
         return Array(groups.joined())
     }

@@ -1,4 +1,3 @@
-import ImportService
 import IngestAPI
 import Pinset
 import UploadService
@@ -26,7 +25,6 @@ package struct APISettings: Sendable {
     /// Results of `WebOrigin.normalize`.
     package var corsOrigins: Set<String> = []
     package var listing = ListingFormat.json
-    package var fetch = FetchSettings()
     /// How far ahead a lock may end.
     package var lockLimit = Duration.seconds(3653 * 86_400)
     /// The longest undo window of a token with a quota; `nil` for no limit.
@@ -34,7 +32,6 @@ package struct APISettings: Sendable {
     /// That of a removal without `keep-for`; `nil` deletes immediately.
     package var defaultUndoWindow: Duration?
     package var defaultDraft: String?
-    package var imports = ImportSettings()
     /// Requests per second and client; `nil` for no limit.
     package var requestRate: Int?
     /// Unix time; `nil` without TLS.

@@ -4,15 +4,27 @@ import ImportService
 import IngestAPI
 import PeerRuntime
 import Pinset
+import ShardReading
 import UploadService
 
 /// Starts, shows and cancels imports (RFC 0038).
-struct ImportRoutes: Sendable {
-    let imports: Imports
-    let catalog: CatalogRoutes
-    let services: ListenerServices
+package struct ImportRoutes: Sendable {
+    package let imports: Imports
+    private let catalog: CatalogRoutes
+    private let services: ListenerServices
 
-    var routes: [Route] {
+    package init(_ api: APIService, reader: BlockReader, settings: ImportSettings) {
+        catalog = api.catalog
+        services = api.listenerServices
+        imports = Imports(
+            maker: api.maker, reader: reader, slabs: services.slabs, settings: settings
+        ) { error in
+            let problem = Problem(error)
+            return (problem.code, problem.message)
+        }
+    }
+
+    package var routes: [Route] {
         let path = APIPath.importJob("{id}")
         return [
             catalog.route(.post, APIPath.imports, [.import], start).honouring(.ifVersion),

@@ -3,6 +3,14 @@ import PeerRuntime
 import Pinset
 import UploadService
 
+/// Work that completes without a further request of its client.
+package protocol RevocableWork: Sendable {
+    typealias Test = (_ author: String?, _ owner: String?, _ name: String) async throws -> Bool
+
+    /// - Returns: The number of jobs that were cancelled.
+    func cancelJobs(where isRevoked: Test) async throws -> Int
+}
+
 /// Applies changes of tokens: registers the owners in the token file, and aborts the requests,
 /// fetches and open uploads that revoked tokens have on this peer, and their uploads that wait.
 struct RevocationWorker: BackgroundWorker {
@@ -11,7 +19,7 @@ struct RevocationWorker: BackgroundWorker {
     let monitor = WorkerMonitor(name: "revocation")
     let access: AccessControl
     let uploads: OpenUploads
-    let fetcher: PinFetcher
+    let fetches: any RevocableWork
     let maker: UploadMaker
 
     func run() async throws {
@@ -40,19 +48,13 @@ struct RevocationWorker: BackgroundWorker {
         }
     }
 
+    /// No other token takes a fetch over, because it needs no further request.
     private func cancelFetches() async throws {
-        let jobs = try await fetcher.jobs().filter { !$0.state.isFinal }
-        // Newest first, so that no queued job takes the place of a cancelled one.
-        for job in jobs.reversed() where try await isRevoked(job) {
-            try await fetcher.cancel(job.id)
-            monitor.recordSuccess()
+        let count = try await fetches.cancelJobs { author, owner, name in
+            if let author { return try await access.owners.isRevoked(token: author) }
+            return try await revocation(author: nil, owner: owner, name: name) != nil
         }
-    }
-
-    /// A fetch completes without a further request, so no other token takes it over.
-    private func isRevoked(_ job: FetchJob) async throws -> Bool {
-        if let author = job.author { return try await access.owners.isRevoked(token: author) }
-        return try await revocation(author: nil, owner: job.owner, name: job.pin.name) != nil
+        for _ in 0..<count { monitor.recordSuccess() }
     }
 
     private func abortUploads() async throws {

@@ -5,7 +5,7 @@ import NIOCore
 import Pinset
 
 /// A request that has been matched to a route and authorized.
-struct APICall: Sendable {
+package struct APICall: Sendable {
     let request: Request
     var target: RequestTarget
     let context: APIContext

@@ -3,7 +3,7 @@ import Hummingbird
 import Pinset
 
 /// One operation of the API: its method and path, who may call it and when, and its handler.
-struct Route: Sendable {
+package struct Route: Sendable {
     /// How current the replicated state must be when the handler runs.
     enum Freshness: Sendable {
         /// Never waits for the log.

@@ -15,12 +15,10 @@ extension APISettings {
         refusesWeakerPlacement = configuration.refusesWeakerPlacement
         requiresUniqueNames = configuration.requiresUniqueNames
         if configuration.s3.address != nil { s3Credentials = s3.credentials }
-        fetch = configuration.fetch
         lockLimit = configuration.lockLimit
         undoLimit = configuration.undoLimit
         defaultUndoWindow = configuration.defaultUndoWindow
         defaultDraft = configuration.defaultDraft
-        imports = configuration.imports
         corsOrigins = configuration.corsOrigins
         listing = configuration.listing
         hostNames = configuration.apiNames

@@ -142,7 +142,7 @@ struct AuditRouteTests {
         try await InProcessAPI.run { api in
             try await api.addVersions("1", "2", to: "d")
             try await api.perform(.post, "/catalog/d?keep-last=1")
-            let retention = try #require(api.daemon.api.retention as? RetentionWorker)
+            let retention = try #require(api.daemon.api.service.retention as? RetentionWorker)
             try await WorkerRegistry().run([
                 ClosureWorker(name: "retention") { _ in try await retention.runOnce() }
             ])

@@ -80,7 +80,7 @@ struct WriteOrderTests {
     func aWriteThatACommitLeavesConflictsOnlyWithOthers(isOvertaken: Bool) async throws {
         try await run { api in
             try await api.require("put a committed", in: "job")
-            let maker = api.daemon.api.maker
+            let maker = api.daemon.api.service.maker
             var parameters = EditParameters(.commit, name: "data")
             parameters.draft = "job"
             let late = LateWrite { try await api.require("put a remaining", in: "job") }

@@ -67,7 +67,7 @@ struct ImportServiceTests {
 
     @Test func onlyAnImportsDraftIsDiscardedAndOnlyWhenItIsOld() async throws {
         try await InProcessAPI.run { api in
-            let maker = api.daemon.api.maker
+            let maker = api.daemon.api.service.maker
             for name in [".import-kept", "mine"] {
                 var edit = EditParameters(.commit, name: "data")
                 edit.draft = name

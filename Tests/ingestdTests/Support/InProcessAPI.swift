@@ -45,7 +45,7 @@ struct InProcessAPI {
     let daemon: Daemon
     private(set) var responder: APIResponder
 
-    var fetcher: PinFetcher { daemon.api.fetcher }
+    var fetcher: PinFetcher { daemon.api.ipfs.fetcher }
 
     /// The same daemon through the listener for ipfs-cluster-ctl.
     var compatible: InProcessAPI {
@@ -89,7 +89,7 @@ struct InProcessAPI {
             }
             for await _ in ready {}
             if !daemon.peer.isReady { try await group.next() }
-            group.addTask { try await daemon.api.maker.editor.drafts.writer.run() }
+            group.addTask { try await daemon.api.service.maker.editor.drafts.writer.run() }
             try await body(InProcessAPI(daemon: daemon, responder: daemon.api.responder))
             group.cancelAll()
         }

@@ -83,7 +83,7 @@ import Testing
     @Test(arguments: [false, true])
     func onlyAnUploadThatCommitsBuildsADatasetIndex(isStream: Bool) async throws {
         try await InProcessAPI.run { api in
-            let (maker, parameters) = (api.daemon.api.maker, AddParameters())
+            let (maker, parameters) = (api.daemon.api.service.maker, AddParameters())
             let id = try #require(UploadID(String(repeating: "1", count: 32)))
             let leader = try #require(UploadID(String(repeating: "2", count: 32)))
             let (options, token) = try await maker.admit(parameters, author: nil)
@@ -110,7 +110,7 @@ import Testing
     func aDigestIndexGivesTheExtentsThatAScanFinds(options: String) async throws {
         try await InProcessAPI.run { api in
             let id = try #require(UploadID(try await begin(Team(api), options).0))
-            let reader = api.daemon.api.maker.bases.reader.shards
+            let reader = api.daemon.api.service.maker.bases.reader.shards
             let shards = try await api.daemon.peer.driver.read { $0.writtenShards(of: id) }
             for shard in shards.compactMap(\.self) {
                 var sections: [ListedSection] = []
@@ -147,7 +147,7 @@ import Testing
             let id = try #require(UploadID(path.suffix(32)))
             let written = try await api.daemon.peer.driver.read { $0.writtenShards(of: id) }
             let cid = try #require(written[0])
-            let reader = api.daemon.api.maker.bases.reader.shards
+            let reader = api.daemon.api.service.maker.bases.reader.shards
             let placement = try await reader.placement(of: [cid])
             let shard = try #require(placement.shards[cid]?.description)
             var keys: [Key32] = []
