@@ -218,26 +218,11 @@ let package = Package(
                 .product(name: "Algorithms", package: "swift-algorithms"),
             ]),
         .target(
-            name: "ImportService",
-            dependencies: [
-                "AsyncSupport", "Chunker", "DatasetEditing", "EditService", "FileImport",
-                "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PathAttributes",
-                "PeerRuntime", "Pinset", "PosixIO", "S3Protocol", "ShardPlanner", "ShardReading",
-                "ShardStorage", "Spill", "Unpacking", "UploadService",
-                .product(name: "AsyncHTTPClient", package: "async-http-client"),
-                .product(name: "CoreMetrics", package: "swift-metrics"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-            ]),
-        .target(
             name: "IngestServer",
             dependencies: [
                 "AsyncSupport", "CLibcrypto", "CZlib", "ClusterCore", "DatasetEditing",
                 "EditService", "ErasureCoding", "EtcdSupervisor", "Hashing", "ImportPipeline",
-                "ImportService", "Importer", "IngestAPI", "Multiformats", "PeerRuntime",
+                "Importer", "IngestAPI", "Multiformats", "PeerRuntime",
                 "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog", "S3Protocol", "ShardPlanner",
                 "ShardReading", "ShardStorage", "SharedBuffers", "Spill", "Telemetry", "Unpacking",
                 "UploadService", "WebAssets",
@@ -256,6 +241,43 @@ let package = Package(
                 .product(name: "NIOTLS", package: "swift-nio"),
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
+            ]),
+        .target(
+            name: "ImportService",
+            dependencies: [
+                "AsyncSupport", "Chunker", "DatasetEditing", "EditService", "FileImport",
+                "ImportPipeline", "Importer", "IngestAPI", "IngestServer", "Multiformats",
+                "PathAttributes",
+                "PeerRuntime", "Pinset", "PosixIO", "S3Protocol", "ShardPlanner", "ShardReading",
+                "ShardStorage", "Spill", "Unpacking", "UploadService",
+                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                .product(name: "CoreMetrics", package: "swift-metrics"),
+                .product(name: "HTTPTypes", package: "swift-http-types"),
+                .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "NIOSSL", package: "swift-nio-ssl"),
+            ]),
+        .target(
+            name: "IPFSServer",
+            dependencies: [
+                "AsyncSupport", "ClusterCore", "ImportPipeline", "Importer", "IngestAPI",
+                "IngestServer", "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "ShardPlanner",
+                "ShardReading", "ShardStorage", "Spill", "Telemetry", "UploadService",
+                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                .product(name: "HTTPTypes", package: "swift-http-types"),
+                .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "HummingbirdCore", package: "hummingbird"),
+                .product(name: "HummingbirdHTTP2", package: "hummingbird"),
+                .product(name: "HummingbirdTLS", package: "hummingbird"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOSSL", package: "swift-nio-ssl"),
+                .product(name: "NIOTLS", package: "swift-nio"),
+                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
             ]),
         .target(
             name: "S3Server",
@@ -298,7 +320,7 @@ let package = Package(
         .executableTarget(
             name: "ingestd",
             dependencies: [
-                "ImportService",
+                "IPFSServer", "ImportService",
                 "AsyncSupport", "CProcess", "CShims", "ClusterCore", "EditService", "ErasureCoding",
                 "EtcdClient",
                 "EtcdSupervisor", "ImportPipeline", "IngestAPI", "IngestServer", "Multiformats",
@@ -335,7 +357,8 @@ let package = Package(
         .target(
             name: "FuzzTargets",
             dependencies: [
-                "DatasetEditing", "DatasetIndex", "ErasureCoding", "FileImport", "ImportPipeline",
+                "DatasetEditing", "DatasetIndex", "ErasureCoding", "FileImport", "IPFSServer",
+                "ImportPipeline",
                 "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "Pinset", "PosixIO",
                 "S3Protocol", "SeededRandom", "ShardPlanner", "ShardReading", "ShardStorage",
                 "Spill", "Unpacking", "UploadService",
@@ -535,7 +558,8 @@ let package = Package(
         .testTarget(
             name: "ingestdTests",
             dependencies: [
-                "AsyncSupport", "CZlib", "FileImport", "ImportService", "SeededRandom", "Unpacking",
+                "AsyncSupport", "CZlib", "FileImport", "IPFSServer", "ImportService",
+                "SeededRandom", "Unpacking",
                 "ClusterCore", "EditService", "EtcdClient", "EtcdSupervisor", "Importer",
                 "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset", "Recovery",
                 "ShardPlanner", "S3Protocol", "S3Server", "ShardReading", "Spill", "UploadService",

@@ -13,7 +13,7 @@ package struct PinReference: Hashable, Sendable {
     /// `nil` in a fetch job of release 0.2.0, which recorded only the root.
     package let holder: Holder?
 
-    init(root: CID, holder: Holder?) {
+    package init(root: CID, holder: Holder?) {
         self.root = root
         self.holder = holder
     }

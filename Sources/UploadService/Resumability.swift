@@ -11,7 +11,7 @@ import ShardStorage
 import Unpacking
 
 /// Decides whether a resumable upload survives an error.
-enum Resumability {
+package enum Resumability {
     private static let permanentCodes: Set<ErrorCode> = [
         .badMultipart, .badCAR, .badPath, .emptyUpload, .lengthMismatch, .contentChanged,
         .pinnedLonger, .badParameter, .uploadGone, .baseBlockMissing, .typeConflict,
@@ -19,7 +19,7 @@ enum Resumability {
     ]
 
     /// Whether sending the same bytes again would fail in the same way.
-    static func isPermanent(_ error: any Error) -> Bool {
+    package static func isPermanent(_ error: any Error) -> Bool {
         switch error {
         case ImportError.scratch(let cause), ImportError.output(let cause),
             CARImportError.scratch(let cause):

@@ -184,7 +184,9 @@ extension PinCaller {
 extension PinsetState {
     /// A new version gets the attributes of `source`, or else of its dataset's newest version with
     /// the same root. Equal content in other datasets says nothing about them.
-    func attributeSource(ofPinning root: CID, with options: UploadOptions, named source: Claim?)
+    package func attributeSource(
+        ofPinning root: CID, with options: UploadOptions, named source: Claim?
+    )
         -> Claim?
     {
         if let source { return claim(source.id) }
@@ -194,7 +196,7 @@ extension PinsetState {
     }
 
     /// Whether a claim on a root is as durable immediately as an upload with these options would be.
-    func isDurable(_ root: RootRecord, for policy: AllocationPolicy) -> Bool {
+    package func isDurable(_ root: RootRecord, for policy: AllocationPolicy) -> Bool {
         guard unusableShards(ofLayout: root.upload).isEmpty else { return false }
         let allowed = peerCount(of: holders(allowedBy: policy.userAllocations))
         let required = policy.redundancy.isEverywhere ? allowed : policy.redundancy.awaitedStrength

@@ -31,7 +31,7 @@ extension UploadMaker {
     /// Completes a request for a version with a stored root, such as a rollback.
     ///
     /// - Parameter source: The version with this root that the request names.
-    func inheritingCIDOptions(
+    package func inheritingCIDOptions(
         _ pin: PinParameters, ofRoot root: CID, source: Claim?, by token: TokenRecord?,
         owner: String? = nil
     ) async throws -> PinParameters {

@@ -177,7 +177,7 @@ extension UploadMaker {
     }
 
     /// What opened an upload that has a journal.
-    func opening(of id: UploadID) async throws -> UploadOpening {
+    package func opening(of id: UploadID) async throws -> UploadOpening {
         try Self.opening(
             try await peer.storage.workers.run { [path = peer.storage.journals.path(of: id)] in
                 try UploadJournal.open(path).opening

@@ -18,7 +18,7 @@ package struct UploadOpening: Codable, Sendable {
     var lease: Int64?
     /// Set when the upload opens at cluster version 2, whose journals allow building the index.
     var isIndexed: Bool?
-    var base: BaseSelection?
+    package var base: BaseSelection?
     /// The upload whose sealed shards this one takes over.
     package var predecessor: String?
     /// For a stream, the upload that it joins.
@@ -26,11 +26,11 @@ package struct UploadOpening: Codable, Sendable {
     package var terms: UploadTerms?
     var inherited: InheritedSelection?
     /// The upload belongs to a job on this peer, so no client could continue it elsewhere.
-    var isLocalJob: Bool?
+    package var isLocalJob: Bool?
     /// The ID of the token whose rights the upload has. Releases up to 0.2.0 recorded only the owner.
     package var author: String?
     /// See `FetchJob.attributeSource`.
-    var attributeSource: Int?
+    package var attributeSource: Int?
 
     package init(
         query: String, filename: String, boundary: String? = nil, openedAt: WallTime,

@@ -1,6 +1,7 @@
 import ClusterCore
 import Hummingbird
 import HummingbirdCore
+import IPFSServer
 import IngestServer
 import Logging
 import NIOCore

@@ -1,4 +1,5 @@
 import ClusterCore
+import IPFSServer
 import ImportService
 import IngestServer
 import PeerRuntime

@@ -51,7 +51,7 @@ struct DiskSeamTests {
             "ErasureCoding/FieldArithmetic.swift: guard let address = dlsym(handle, name) else { throw LoaderError() }",
             "SystemCodecs/StreamDecoder.swift: guard let handle, let address = dlsym(handle, name) else {",
             "Zstandard/ZstdLibrary.swift: guard let address = dlsym(handle, name) else { throw loaderError() }",
-            "IngestServer/Content/KuboContentRoutes.swift: try await listing.write(to: $0, opening: open)",
+            "IPFSServer/Content/KuboContentRoutes.swift: try await listing.write(to: $0, opening: open)",
             "ingestd/Configuration/DiskList.swift: let start = path.hasPrefix(\"/\") ? \"\" : FileManager.default.currentDirectoryPath + \"/\"",
             "IngestAPI/Placement/ShardListing.swift: bytes.withUnsafeMutableBytes { key.write(to: $0) }",
             "UploadService/Base/ReusableKeys.swift: key.write(to: space)",

@@ -70,6 +70,15 @@ struct ImportTests {
         }
     }
 
+    @Test func onlyTheDaemonImportsAnOptionalInterface() throws {
+        let interfaces = ["IPFSServer", "ImportService", "S3Server"]
+        for target in try Sources.targets() where target != "ingestd" {
+            for (file, module) in try imports(of: target) {
+                #expect(!interfaces.contains(module), "\(target)/\(file) imports \(module)")
+            }
+        }
+    }
+
     private func imports(of target: String) throws -> [(file: String, module: String)] {
         try Sources.files(of: target).flatMap { file, text in
             text.split(separator: "\n").compactMap { line in

@@ -1,4 +1,5 @@
 import Foundation
+import IPFSServer
 import IngestAPI
 import ShardPlanner
 import UploadService

@@ -3,6 +3,8 @@ import Multiformats
 import Testing
 import UploadService
 
+@testable import IPFSServer
+
 @Suite(.serialized, .timeLimit(.minutes(10))) struct FetchShareTests {
     @Test func theStalledFetchesOfOneTokenDoNotBlockAnother() async throws {
         let available = try MockGateway.cid(ofLeaf: "available")

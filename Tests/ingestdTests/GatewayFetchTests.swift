@@ -6,6 +6,7 @@ import Spill
 import Synchronization
 import Testing
 
+@testable import IPFSServer
 @testable import IngestServer
 @testable import UploadService
 

@@ -5,6 +5,7 @@ import Pinset
 import Spill
 import Testing
 
+@testable import IPFSServer
 @testable import IngestServer
 @testable import UploadService
 @testable import ingestd

@@ -2,6 +2,8 @@ import IngestAPI
 import Multiformats
 import Testing
 
+@testable import IPFSServer
+
 @Suite(.serialized) struct PinningListTests {
     /// Pins one raw root for each text with a single commit, so that all have the same time.
     private func pin(

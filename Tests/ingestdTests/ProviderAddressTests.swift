@@ -1,5 +1,6 @@
 import Testing
 
+@testable import IPFSServer
 @testable import IngestServer
 
 struct ProviderAddressTests {

@@ -6,6 +6,7 @@ import NIOCore
 import NIOEmbedded
 import Testing
 
+@testable import IPFSServer
 @testable import IngestServer
 @testable import ingestd
 

@@ -13,7 +13,7 @@ import Telemetry
 package struct APIResponder: HTTPResponder {
     package typealias Context = APIContext
 
-    var table: RouteTable
+    package var table: RouteTable
     let pages: PageGuard
     /// `nil` without tokens.
     let access: AccessControl?
@@ -155,7 +155,7 @@ package struct APIResponder: HTTPResponder {
 
     /// Leaves the answer to a `HEAD`. Without a length the end of an empty body would follow it, which
     /// is no part of it. An error says 0, not the length of its text: some clients wait for that text.
-    static func removeBody(of response: inout Response) {
+    package static func removeBody(of response: inout Response) {
         guard response.status != .notModified else { return }
         let length = response.status.kind == .successful ? response.body.contentLength : 0
         response.body = ResponseBody()

@@ -16,10 +16,10 @@ package final class APIService: Sendable {
     package let maker: UploadMaker
     package let listenerServices: ListenerServices
     package let retention: any BackgroundWorker
-    let resolver: RootResolver
-    let monitor: HealthMonitor
-    let catalog: CatalogRoutes
-    let startRepair: @Sendable () -> Void
+    package let resolver: RootResolver
+    package let monitor: HealthMonitor
+    package let catalog: CatalogRoutes
+    package let startRepair: @Sendable () -> Void
     /// Has every route but those of pins, which can lead to a fetch.
     private let partialResponder: APIResponder
 

@@ -28,7 +28,7 @@ package final class ListenerServices: Sendable {
     let editor: ClaimEditor
     let phase: @Sendable () -> PeerPhase
     package let admission: WriteAdmission
-    let metrics: DaemonMetrics
+    package let metrics: DaemonMetrics
     let requestLog: RequestLog
     let refusals: RefusalDetails
 

@@ -1,7 +1,7 @@
 import Synchronization
 
 /// Bounds how many requests a second each client may make, with a second's worth at once.
-final class RequestRates: Sendable {
+package final class RequestRates: Sendable {
     private struct Account {
         var left: Double
         var time: ContinuousClock.Instant
@@ -14,7 +14,7 @@ final class RequestRates: Sendable {
     private let accounts = Mutex<[String: Account]>([:])
 
     /// - Parameter rate: Requests a second, at least 1.
-    init(rate: Int) {
+    package init(rate: Int) {
         precondition(rate >= 1, "without requests there is no service")
         self.rate = Double(rate)
     }
@@ -28,7 +28,7 @@ final class RequestRates: Sendable {
     ///
     /// - Returns: How long the request must wait for it.
     /// - Throws: A `Problem` if that would exceed `limit`.
-    func reserve(
+    package func reserve(
         for client: String, within limit: Duration, at now: ContinuousClock.Instant = .now
     ) throws -> Duration {
         let delay = accounts.withLock { accounts in

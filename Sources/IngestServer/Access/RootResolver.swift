@@ -6,9 +6,9 @@ import Pinset
 import ShardReading
 
 /// Resolves the references in requests: `CID`, `NAME`, `NAME@7` and `NAME@TAG` (RFC 0024).
-struct RootResolver: Sendable {
+package struct RootResolver: Sendable {
     /// Who resolves a reference, and for what.
-    struct Context: Sendable {
+    package struct Context: Sendable {
         var owner: String?
         let token: TokenRecord?
         var scope: VersionScope
@@ -17,7 +17,9 @@ struct RootResolver: Sendable {
         /// Routes that predate datasets report `bad-cid` and `conflict`.
         var usesReleasedCodes = true
 
-        init(_ call: APICall, in scope: VersionScope = .pinned, isWrite: Bool = false) throws {
+        package init(_ call: APICall, in scope: VersionScope = .pinned, isWrite: Bool = false)
+            throws
+        {
             owner = try call.selectedOwner()
             token = call.token
             self.scope = scope
@@ -48,7 +50,8 @@ struct RootResolver: Sendable {
         call.subpath.removeFirst(further.count - found.path.utf8.split(separator: slash).count)
     }
 
-    func resolve(_ reference: String, allowingPath: Bool = false, _ context: Context) async throws
+    package func resolve(_ reference: String, allowingPath: Bool = false, _ context: Context)
+        async throws
         -> Resolution
     {
         let first = allowingPath ? String(reference.prefix { $0 != "/" }) : reference
@@ -145,7 +148,7 @@ struct RootResolver: Sendable {
 }
 
 extension Problem {
-    init(_ error: ReferenceError, resolving reference: String, owner: String?) {
+    package init(_ error: ReferenceError, resolving reference: String, owner: String?) {
         switch error {
         case .unknown:
             let owned = owner.map { " of owner '\($0.prefix(255))'" } ?? ""

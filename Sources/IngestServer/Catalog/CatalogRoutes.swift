@@ -9,7 +9,7 @@ import ShardStorage
 import UploadService
 
 /// Datasets as objects, and the resolution of references (RFC 0024).
-struct CatalogRoutes: Sendable {
+package struct CatalogRoutes: Sendable {
     typealias Handler = @Sendable (APICall, CatalogParameters) async throws -> Response
 
     static let readers: Set<AccessScope> = [.read, .ingest, .manage]
@@ -26,7 +26,7 @@ struct CatalogRoutes: Sendable {
     /// Between the checks for automatic commits.
     let commitInterval: Duration
 
-    var driver: any ReplicatedState { editor.driver }
+    package var driver: any ReplicatedState { editor.driver }
 
     var routes: [Route] {
         let path = "/catalog/{name}"
@@ -57,8 +57,8 @@ struct CatalogRoutes: Sendable {
         }
     }
 
-    /// A route that needs cluster version 3. A write never resolves a name from stale state.
-    func route(
+    /// A write never resolves a name from stale state.
+    package func route(
         _ method: HTTPRequest.Method, _ path: String, _ scopes: Set<AccessScope>,
         _ handler: @escaping @Sendable (APICall) async throws -> Response
     ) -> Route {

@@ -6,7 +6,7 @@ import NIOCore
 /// What a request knows besides itself: its connection.
 package struct APIContext: RequestContext {
     package var coreContext: CoreRequestContextStorage
-    let channel: any Channel
+    package let channel: any Channel
 
     package init(source: ApplicationRequestContextSource) {
         coreContext = .init(source: source)

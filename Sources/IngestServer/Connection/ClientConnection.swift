@@ -8,7 +8,7 @@ import Synchronization
 ///
 /// Only reads are cancelled when the client disconnects: interrupting a write would also interrupt its
 /// cleanup. A write ends with its truncated body, is refused by its `WriteFence`, or completes.
-final class ClientConnection: Sendable {
+package final class ClientConnection: Sendable {
     private struct State {
         var requestCount = 0
         var connectedAt = ContinuousClock.now
@@ -22,7 +22,7 @@ final class ClientConnection: Sendable {
     }
 
     /// The connection that the current task serves.
-    @TaskLocal static var current: ClientConnection?
+    @TaskLocal package static var current: ClientConnection?
 
     private let channel: any Channel
     /// The event loop and the request's task both update it.
@@ -70,7 +70,7 @@ final class ClientConnection: Sendable {
     }
 
     /// Whether a request was cancelled because its client has disconnected.
-    var isCancelled: Bool { state.withLock { $0.isCancelled } }
+    package var isCancelled: Bool { state.withLock { $0.isCancelled } }
 
     /// Runs `body`, which serves the connection's requests, until it returns or is cancelled.
     func serve(_ body: @escaping @Sendable () async -> Void) async {
@@ -93,7 +93,7 @@ final class ClientConnection: Sendable {
     }
 
     /// Declares that the rest of the current request changes nothing.
-    func allowCancellation() { update { $0.isCancellable = true } }
+    package func allowCancellation() { update { $0.isCancellable = true } }
 
     /// Calls `action` once, after the response to the current request has been written.
     func whenIdle(_ action: @escaping @Sendable () -> Void) {
@@ -133,5 +133,5 @@ final class ClientConnection: Sendable {
 
 extension HTTPResponse.Status {
     /// nginx's status for a request whose client has disconnected. It appears only in metrics and traces.
-    static let clientClosedRequest = HTTPResponse.Status(code: 499)
+    package static let clientClosedRequest = HTTPResponse.Status(code: 499)
 }

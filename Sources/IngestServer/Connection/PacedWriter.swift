@@ -61,7 +61,7 @@ private struct PacedWriter: ResponseBodyWriter {
 
 extension Response {
     /// The same answer, of which no more is read ahead than the connection takes.
-    func paced(on channel: any Channel) -> Response {
+    package func paced(on channel: any Channel) -> Response {
         var response = self
         response.body = ResponseBody(contentLength: body.contentLength) { [body] writer in
             try await body.write(PacedWriter(writer, on: channel))

@@ -6,12 +6,18 @@ import ShardReading
 import Telemetry
 
 /// What a request's path names, with its verified top block.
-struct Content: Sendable {
-    let cid: CID
-    let block: ByteBuffer
-    let dataset: DatasetReader
+package struct Content: Sendable {
+    package let cid: CID
+    package let block: ByteBuffer
+    package let dataset: DatasetReader
 
-    func blocks(_ scope: DAGWalk.Scope) -> BlockStream {
+    package init(cid: CID, block: ByteBuffer, dataset: DatasetReader) {
+        self.cid = cid
+        self.block = block
+        self.dataset = dataset
+    }
+
+    package func blocks(_ scope: DAGWalk.Scope) -> BlockStream {
         BlockStream(root: cid, rootBlock: block, scope: scope, in: dataset)
     }
 
@@ -38,7 +44,7 @@ struct Content: Sendable {
     /// A body that `produce` writes from the blocks of this content.
     ///
     /// - Throws: If this peer cannot decode them, which the body could report only by aborting.
-    func download(
+    package func download(
         byteCount: Int? = nil, gzipLevel: Int? = nil, reader: BlockReader, metrics: DaemonMetrics,
         _ produce: @escaping @Sendable (ContentWriter) async throws -> Void
     ) async throws -> ResponseBody {

@@ -11,12 +11,18 @@ import UploadService
 
 /// `GET /ipfs/{cid}[/path]`: blocks, archives and the plain bytes of files, every block verified on
 /// its way out.
-struct ContentRoute: Sendable {
+package struct ContentRoute: Sendable {
     let reader: BlockReader
     let metrics: DaemonMetrics
     let defaultListing: ListingFormat
 
-    var routes: [Route] {
+    package init(reader: BlockReader, metrics: DaemonMetrics, defaultListing: ListingFormat) {
+        self.reader = reader
+        self.metrics = metrics
+        self.defaultListing = defaultListing
+    }
+
+    package var routes: [Route] {
         [
             Route(
                 .get, "/ipfs/{root}/{path*}", scopes: [.read], freshness: .onMiss,

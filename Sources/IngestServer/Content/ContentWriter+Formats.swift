@@ -6,7 +6,7 @@ import ShardReading
 
 /// Files and CARs, from verified blocks.
 extension ContentWriter {
-    func writeFile(_ content: Content, range: Range<Int>) async throws {
+    package func writeFile(_ content: Content, range: Range<Int>) async throws {
         guard let last = range.last else { return }
         let blocks = content.blocks(.entity(EntityBytes(from: range.lowerBound, to: last)))
         try await writeFile(content.cid, block: content.block, range: range, from: blocks)
@@ -54,7 +54,7 @@ extension ContentWriter {
     }
 
     /// Writes a CARv1.
-    func writeArchive(root: CID, from blocks: BlockStream) async throws {
+    package func writeArchive(root: CID, from blocks: BlockStream) async throws {
         try await write(CARHeader(roots: [root]).encoded)
         var head: [UInt8] = []
         while let (cid, byteCount) = try await blocks.next() {
@@ -68,7 +68,7 @@ extension ContentWriter {
 
 extension BlockStream {
     /// Lists a directory whose remaining blocks come next in the stream.
-    func forEachEntry(
+    package func forEachEntry(
         of root: CID, block: ByteBuffer, _ body: (DirectoryEntry) async throws -> Void
     ) async throws {
         var walk = DirectoryWalk(root: root)
@@ -86,7 +86,7 @@ extension BlockStream {
 
 extension UnixFSNode {
     /// Decodes a block that a client requested as a file or directory.
-    init(requested cid: CID, block: ByteBuffer) throws {
+    package init(requested cid: CID, block: ByteBuffer) throws {
         do {
             self = try block.withUnsafeReadableBytes { try UnixFSNode(cid: cid, block: $0) }
         } catch {

@@ -8,7 +8,7 @@ extension ContentWriter {
     /// Writes a file or directory tree as a tar archive with one top-level entry.
     ///
     /// - Parameter mtime: For entries that have none.
-    func writeTar(_ content: Content, named name: [UInt8], mtime: UnixFSTime) async throws {
+    package func writeTar(_ content: Content, named name: [UInt8], mtime: UnixFSTime) async throws {
         var isInsideFile = false
         do {
             try await writeTarEntry(

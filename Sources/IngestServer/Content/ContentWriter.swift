@@ -5,7 +5,7 @@ import Telemetry
 
 /// Writes a response body. It joins small pieces, and sends the large blocks of a batch in one
 /// gather write without copying them.
-final class ContentWriter {
+package final class ContentWriter {
     /// Shorter parts of blocks are copied, so that they do not keep their batch in memory.
     private static let sharedByteCount = 64 << 10
     /// A write of this size is awaited, because its batch leaves the budget afterwards.
@@ -33,7 +33,7 @@ final class ContentWriter {
 
     /// A body that `produce` writes. An error aborts the connection, so that the client cannot
     /// mistake a partial response for a complete one.
-    static func body(
+    package static func body(
         byteCount: Int? = nil, gzipLevel: Int? = nil, reader: BlockReader, metrics: DaemonMetrics,
         _ produce: @escaping @Sendable (ContentWriter) async throws -> Void
     ) -> ResponseBody {
@@ -54,12 +54,12 @@ final class ContentWriter {
         }
     }
 
-    func write(_ bytes: [UInt8]) async throws {
+    package func write(_ bytes: [UInt8]) async throws {
         if isFull(before: bytes.count) { try await flush(isRefilled: true) }
         buffer.writeBytes(bytes)
     }
 
-    func write(_ piece: ByteBuffer) async throws {
+    package func write(_ piece: ByteBuffer) async throws {
         guard piece.readableBytes < bufferByteCount / 2 else {
             appendWithoutCopying(piece)
             return try await flush()

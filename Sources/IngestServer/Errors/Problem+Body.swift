@@ -1,7 +1,7 @@
 import IngestAPI
 
 /// Whether a response has ipfs-cluster's shape or Kubo's.
-enum AnswerDialect: Sendable {
+package enum AnswerDialect: Sendable {
     case cluster
     case kubo
 }
@@ -16,7 +16,7 @@ extension Problem {
     }
 
     /// The JSON of this error, without a line feed.
-    func body(dialect: AnswerDialect, instance: String?, requestID: String?) -> [UInt8] {
+    package func body(dialect: AnswerDialect, instance: String?, requestID: String?) -> [UInt8] {
         let message = Redaction.redact(self.message)
         do {
             switch dialect {

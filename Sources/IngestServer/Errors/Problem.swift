@@ -20,14 +20,14 @@ import UploadService
 
 /// An error as the API tells it: a stable code for programs, and a sentence for people that says what,
 /// where, why and what to do.
-struct Problem: Error, Sendable {
-    let code: ErrorCode
-    var message: String
-    var retryAfterSeconds: Int?
+package struct Problem: Error, Sendable {
+    package let code: ErrorCode
+    package var message: String
+    package var retryAfterSeconds: Int?
     /// How many bytes there are, when the range asked for is outside of them.
-    var rangeByteCount: Int?
+    package var rangeByteCount: Int?
     /// What `Allow` says.
-    var allowedMethods: String?
+    package var allowedMethods: String?
     /// Where the upload stands, and where the client believes it to stand.
     var uploadOffsets: (expected: Int, provided: Int)?
     /// The upload that it is about, where the client may not know that.
@@ -39,7 +39,7 @@ struct Problem: Error, Sendable {
     /// Takes the place of the code's status.
     var replacedStatus: Int?
 
-    init(
+    package init(
         _ code: ErrorCode, _ message: String, retryAfterSeconds: Int? = nil,
         rangeByteCount: Int? = nil
     ) {
@@ -49,15 +49,15 @@ struct Problem: Error, Sendable {
         self.rangeByteCount = rangeByteCount
     }
 
-    var status: HTTPResponse.Status { .init(code: replacedStatus ?? code.status) }
+    package var status: HTTPResponse.Status { .init(code: replacedStatus ?? code.status) }
 
-    init(afterPossibleCommit error: any Error) {
+    package init(afterPossibleCommit error: any Error) {
         self.init(error)
         mayBeApplied = true
     }
 
     /// The one place where errors become answers.
-    init(_ error: any Error) {
+    package init(_ error: any Error) {
         switch error {
         case let problem as Problem: self = problem
         case let error as any CodedError:

@@ -10,10 +10,10 @@ import UploadService
 
 /// Collects observations for the health model on demand. Probes run concurrently and time out,
 /// so every method returns promptly without quorum.
-struct HealthMonitor: Sendable {
+package struct HealthMonitor: Sendable {
     private static let timeout = Duration.seconds(3)
 
-    let localID: PeerID
+    package let localID: PeerID
     let repairProgress: @Sendable () -> RepairProgress
     private let verification = VerificationTimes()
     private let driver: any ReplicatedState
@@ -75,7 +75,7 @@ struct HealthMonitor: Sendable {
     }
 
     /// - Parameter refresh: Repeat the probes even if recent results exist.
-    func report(refresh: Bool) async throws -> HealthReport {
+    package func report(refresh: Bool) async throws -> HealthReport {
         let observed = try await observe(refresh: refresh)
         var report = HealthModel(observed).report
         report.repair = RepairDocument(
@@ -123,10 +123,10 @@ struct HealthMonitor: Sendable {
         return observed
     }
 
-    func members() async throws -> [PeerRecord] { try await driver.read { $0.members } }
+    package func members() async throws -> [PeerRecord] { try await driver.read { $0.members } }
 
     /// Makes every member probe the others.
-    func connections() async throws -> ConnectionsDocument {
+    package func connections() async throws -> ConnectionsDocument {
         try await connectionProbe.value(refresh: true)
     }
 
@@ -134,7 +134,7 @@ struct HealthMonitor: Sendable {
     func hasQuorum() async throws -> Bool { try await quorumProbe.value(refresh: false) }
 
     /// Members, disks and probe results only.
-    func reachability(refresh: Bool) async throws -> HealthObservations {
+    package func reachability(refresh: Bool) async throws -> HealthObservations {
         let probes = try await peerProbe.value(refresh: refresh)
         var observed = try await driver.read { HealthObservations(observer: localID, in: $0) }
         (observed.probes, observed.disk) = (probes, liveness.localDisk)
@@ -142,7 +142,7 @@ struct HealthMonitor: Sendable {
     }
 
     /// Members and disks whose replicas this peer cannot read.
-    func offlinePeers() async throws -> Set<PeerID> {
+    package func offlinePeers() async throws -> Set<PeerID> {
         try await reachability(refresh: false).offlineHolders
     }
 

@@ -8,7 +8,7 @@ import ShardPlanner
 import UploadService
 
 /// The input of the health model: what one peer knows from its state and its probes.
-struct HealthObservations: Sendable {
+package struct HealthObservations: Sendable {
     enum Voters: Equatable, Sendable {
         /// A standalone daemon, or a cluster with an external etcd.
         case unmanaged
@@ -30,7 +30,7 @@ struct HealthObservations: Sendable {
     }
 
     var observer: PeerID
-    var members: [PeerRecord]
+    package var members: [PeerRecord]
     /// The records of all disks. Data directories are in `members`.
     var attachedDisks: [PeerRecord] = []
     var failureDomain = FailureDomain.host
@@ -95,7 +95,7 @@ struct HealthObservations: Sendable {
 
     /// Members that the observer cannot read from. The observer itself is always online, even
     /// if it restarted without quorum and is still recorded as down.
-    var offline: Set<PeerID> {
+    package var offline: Set<PeerID> {
         let failed = members.filter { $0.status != .up || probes[$0.peer]?.failure != nil }
         return Set(failed.map(\.peer)).subtracting([observer])
     }
@@ -107,7 +107,7 @@ struct HealthObservations: Sendable {
         return offline.union(disks.map(\.peer))
     }
 
-    var holders: [PeerRecord] { members.filter(\.storesShards) + attachedDisks }
+    package var holders: [PeerRecord] { members.filter(\.storesShards) + attachedDisks }
 }
 
 extension HealthObservations {

@@ -3,7 +3,7 @@
 /// `{name}` matches one component, and a final `{name*}` any number of them. `{root}` is a CID or
 /// a reference to a version, which is resolved before the handler runs. The component of a second
 /// placeholder is returned as the subpath.
-struct PathPattern: Equatable, Sendable {
+package struct PathPattern: Equatable, Sendable {
     private enum Segment: Equatable {
         case literal([UInt8])
         case argument
@@ -13,7 +13,7 @@ struct PathPattern: Equatable, Sendable {
     private let segments: [Segment]
     /// The pattern as it was declared.
     let text: String
-    let hasRoot: Bool
+    package let hasRoot: Bool
     /// The pattern without its subpath, and with `{cid}` for `{root}`.
     let label: String
 
@@ -33,7 +33,7 @@ struct PathPattern: Equatable, Sendable {
     }
 
     /// Patterns that differ only in the names of their placeholders are equal.
-    static func == (left: PathPattern, right: PathPattern) -> Bool {
+    package static func == (left: PathPattern, right: PathPattern) -> Bool {
         left.segments == right.segments
     }
 

@@ -4,20 +4,20 @@ import S3Protocol
 /// A request's path and query, taken apart. Path components are bytes: file names need not be text.
 package struct RequestTarget: Sendable {
     /// Decoded components between the slashes, empty ones left out.
-    let path: [[UInt8]]
+    package let path: [[UInt8]]
     /// What follows the question mark, still encoded.
     let query: String
 
-    enum Malformation: CodedError {
+    package enum Malformation: CodedError {
         case noLeadingSlash
         case tooLong(byteCount: Int)
         case percentEncoding
         case nul
         case dotComponent
 
-        var errorCode: ErrorCode { .badRequest }
+        package var errorCode: ErrorCode { .badRequest }
 
-        var description: String {
+        package var description: String {
             switch self {
             case .noLeadingSlash: "the request target does not begin with '/'"
             case .tooLong(let count):
@@ -33,7 +33,7 @@ package struct RequestTarget: Sendable {
 
     static let byteCountLimit = 64 << 10
 
-    init(_ target: String) throws(Malformation) {
+    package init(_ target: String) throws(Malformation) {
         let bytes = Array(target.utf8)
         guard bytes.count <= Self.byteCountLimit else { throw .tooLong(byteCount: bytes.count) }
         guard bytes.first == UInt8(ascii: "/") else { throw .noLeadingSlash }
@@ -59,7 +59,7 @@ package struct RequestTarget: Sendable {
         RequestTarget(path: Array(path.dropFirst(count)), query: query)
     }
 
-    func withQuery(_ items: [QueryItem]) -> RequestTarget {
+    package func withQuery(_ items: [QueryItem]) -> RequestTarget {
         RequestTarget(path: path, query: QueryString.encode(items))
     }
 

@@ -4,20 +4,21 @@ import IngestAPI
 import NIOCore
 
 extension Response {
-    static func text(_ text: String, type: String = "text/plain; charset=utf-8") -> Response {
+    package static func text(_ text: String, type: String = "text/plain; charset=utf-8") -> Response
+    {
         Response(
             status: .ok, headers: [.contentType: type],
             body: ResponseBody(byteBuffer: ByteBuffer(string: text)))
     }
 
-    static func json(_ value: some Encodable) throws -> Response {
+    package static func json(_ value: some Encodable) throws -> Response {
         Response(
             status: .ok, headers: [.contentType: APIField.json],
             body: ResponseBody(byteBuffer: ByteBuffer(bytes: try JSONBody.encode(value) + [10])))
     }
 
     /// One object a line, as ipfs-cluster answers lists.
-    static func lines(_ values: [some Encodable]) throws -> Response {
+    package static func lines(_ values: [some Encodable]) throws -> Response {
         Response(
             status: .ok, headers: [.contentType: APIField.jsonLines],
             body: ResponseBody(byteBuffer: try ByteBuffer(jsonLines: values)))

@@ -3,7 +3,7 @@ import IngestAPI
 
 extension Route {
     /// Rejects a request that the peer cannot serve in its current phase.
-    func checkAvailability(in phase: PeerPhase) throws {
+    package func checkAvailability(in phase: PeerPhase) throws {
         guard availability != .always else { return }
         switch phase {
         case .ready: return

@@ -1,12 +1,14 @@
 extension Route {
     /// The conditions and checksums that a route honours. `APIResponder` refuses all others before
     /// the handler runs.
-    struct Safeguards: OptionSet, Sendable {
-        let rawValue: Int
+    package struct Safeguards: OptionSet, Sendable {
+        package let rawValue: Int
+
+        package init(rawValue: Int) { self.rawValue = rawValue }
 
         static let ifMatch = Safeguards(rawValue: 1 << 0)
         static let ifNoneMatch = Safeguards(rawValue: 1 << 1)
-        static let ifVersion = Safeguards(rawValue: 1 << 2)
+        package static let ifVersion = Safeguards(rawValue: 1 << 2)
         static let ifAbsent = Safeguards(rawValue: 1 << 3)
         static let draftID = Safeguards(rawValue: 1 << 4)
         static let checksums = Safeguards(rawValue: 1 << 5)
@@ -16,7 +18,9 @@ extension Route {
         static let offset = Safeguards(rawValue: 1 << 8)
 
         /// A form or an archive in one request, on any route.
-        static let tree: Safeguards = [.ifVersion, .ifAbsent, .draftID, .checksums, .length]
+        package static let tree: Safeguards = [
+            .ifVersion, .ifAbsent, .draftID, .checksums, .length,
+        ]
         /// A PUT of one file.
         static let file = tree.union([.ifMatch, .ifNoneMatch])
         /// `POST /uploads`.

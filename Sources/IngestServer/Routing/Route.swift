@@ -5,7 +5,7 @@ import Pinset
 /// One operation of the API: its method and path, who may call it and when, and its handler.
 package struct Route: Sendable {
     /// How current the replicated state must be when the handler runs.
-    enum Freshness: Sendable {
+    package enum Freshness: Sendable {
         /// Never waits for the log.
         case local
         /// Catches up and reruns the handler after a 404, which must have had no effect.
@@ -15,7 +15,7 @@ package struct Route: Sendable {
     }
 
     /// The phases of the peer in which the route is served.
-    enum Availability: Sendable {
+    package enum Availability: Sendable {
         /// The route concerns only this process.
         case always
         /// Also while the peer waits for quorum after a restart.
@@ -23,45 +23,47 @@ package struct Route: Sendable {
         case whenReady
     }
 
-    struct Traits: OptionSet, Sendable {
-        let rawValue: Int
+    package struct Traits: OptionSet, Sendable {
+        package let rawValue: Int
+
+        package init(rawValue: Int) { self.rawValue = rawValue }
 
         /// Requests are written to the audit log. Implied for writes that require an admin.
-        static let audited = Traits(rawValue: 1 << 0)
+        package static let audited = Traits(rawValue: 1 << 0)
         /// The caller's token is recorded as the owner of the upload.
-        static let beginsUpload = Traits(rawValue: 1 << 1)
+        package static let beginsUpload = Traits(rawValue: 1 << 1)
         /// Other peers may forward requests to this peer's peer port.
         static let forwardable = Traits(rawValue: 1 << 2)
         /// Errors have Kubo's shape.
-        static let kuboErrors = Traits(rawValue: 1 << 3)
+        package static let kuboErrors = Traits(rawValue: 1 << 3)
         /// Errors have the shape of the Pinning Service API.
-        static let pinningErrors = Traits(rawValue: 1 << 4)
+        package static let pinningErrors = Traits(rawValue: 1 << 4)
 
         // A token that is restricted to datasets gets 403 unless the route has one of the following.
 
         /// The handler shows and changes only what the token may see, or nothing about datasets.
-        static let filtersByToken = Traits(rawValue: 1 << 5)
+        package static let filtersByToken = Traits(rawValue: 1 << 5)
         /// The handler concerns only `{root}`, and runs only if the token may see a claim on it. It
         /// must not show the root's other claims.
         static let needsVisibleRoot = Traits(rawValue: 1 << 6)
     }
 
     let method: HTTPRequest.Method
-    let pattern: PathPattern
+    package let pattern: PathPattern
     /// A token needs one of these scopes, or `admin`. Empty for a public route.
     let scopes: Set<AccessScope>
     let freshness: Freshness
     let availability: Availability
     let traits: Traits
     /// The path in metrics and in the OpenAPI description.
-    let label: String
-    let handler: @Sendable (APICall) async throws -> Response
+    package let label: String
+    package let handler: @Sendable (APICall) async throws -> Response
     /// A request other than a GET, HEAD or OPTIONS is refused if it has any other safeguard.
     private(set) var safeguards: Safeguards = []
 
     /// By default a read is `current` and served with stale state; a write is `onMiss` and is
     /// served only when the peer is ready.
-    init(
+    package init(
         _ method: HTTPRequest.Method, _ pattern: String, scopes: Set<AccessScope>,
         freshness: Freshness? = nil, availability: Availability? = nil, traits: Traits = [],
         label: String? = nil, handler: @escaping @Sendable (APICall) async throws -> Response
@@ -80,7 +82,7 @@ package struct Route: Sendable {
     }
 
     /// Declares the conditions and checksums that the handler checks.
-    func honouring(_ safeguards: Safeguards) -> Route {
+    package func honouring(_ safeguards: Safeguards) -> Route {
         var route = self
         route.safeguards = safeguards
         return route

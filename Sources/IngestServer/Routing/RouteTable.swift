@@ -2,11 +2,11 @@ import HTTPTypes
 import IngestAPI
 
 /// Finds the route for a method and path. The most specific pattern wins, in any declaration order.
-struct RouteTable: Sendable {
-    struct Match: Sendable {
-        let route: Route
-        let argument: String
-        let subpath: [[UInt8]]
+package struct RouteTable: Sendable {
+    package struct Match: Sendable {
+        package let route: Route
+        package let argument: String
+        package let subpath: [[UInt8]]
     }
 
     static let unknownPath = Problem(
@@ -17,7 +17,7 @@ struct RouteTable: Sendable {
     /// Positions in `resources`, by the literal that a pattern begins with.
     private let positions: [[UInt8]?: [Int]]
 
-    init(_ routes: [Route]) {
+    package init(_ routes: [Route]) {
         for route in routes {
             guard let index = resources.firstIndex(where: { $0.pattern == route.pattern }) else {
                 resources.append((route.pattern, [route]))
@@ -35,7 +35,7 @@ struct RouteTable: Sendable {
     var routes: [Route] { resources.flatMap { $0.routes } }
 
     /// A table in which these routes replace those with the same method and pattern.
-    func overriding(_ replacements: [Route]) -> RouteTable {
+    package func overriding(_ replacements: [Route]) -> RouteTable {
         let kept = routes.filter { route in
             !replacements.contains { $0.method == route.method && $0.pattern == route.pattern }
         }
@@ -45,7 +45,7 @@ struct RouteTable: Sendable {
     /// HEAD falls back to GET.
     ///
     /// - Throws: A `Problem` for an unknown path, or for a method that the path does not allow.
-    func match(_ method: HTTPRequest.Method, _ path: [[UInt8]]) throws -> Match {
+    package func match(_ method: HTTPRequest.Method, _ path: [[UInt8]]) throws -> Match {
         for position in positions[path.first, default: []] + positions[nil, default: []] {
             let (pattern, routes) = resources[position]
             guard let (argument, subpath) = pattern.match(path) else { continue }

@@ -7,7 +7,9 @@ extension GlobalPinInfo {
     /// Describes a pin's health and its status on each member, in ipfs-cluster's terms.
     ///
     /// - Parameter claim: A version whose own policy decides the health.
-    init(_ pin: PinRecord, as claim: ClaimID? = nil, in state: PinsetState, offline: Set<PeerID>) {
+    package init(
+        _ pin: PinRecord, as claim: ClaimID? = nil, in state: PinsetState, offline: Set<PeerID>
+    ) {
         var assessor = RootAssessor(offline: offline)
         self.init(pin, as: claim, in: state, with: &assessor)
     }

@@ -3,27 +3,27 @@ import Multiformats
 import Pinset
 
 /// The query of a list of pins: `filter`, `limit`, `after`, `cids`, `name`, `owner`, `own`.
-struct ListQuery: Sendable {
+package struct ListQuery: Sendable {
     /// The largest page; the rest is requested with `after`.
-    static let pageLimit = 100_000
+    package static let pageLimit = 100_000
 
-    var types: Set<PinType>
+    package var types: Set<PinType>
     var limit: Int
     /// Whether the client pages through the list itself.
     var hasLimit = false
     var after: PinCursor?
-    var cids: [CID]?
-    var name: String?
-    var owner: String?
+    package var cids: [CID]?
+    package var name: String?
+    package var owner: String?
     /// Selects the token's owner, which a client does not otherwise know.
     private var isOwn = false
     /// The list omits what this token may not see.
-    var token: TokenRecord?
+    package var token: TokenRecord?
     /// Only what was removed and can be brought back.
     var isRemoved = false
     private let maximumLimit: Int
 
-    init(types: Set<PinType>, limit: Int) {
+    package init(types: Set<PinType>, limit: Int) {
         self.types = types
         self.limit = limit
         maximumLimit = limit
@@ -35,7 +35,7 @@ struct ListQuery: Sendable {
             of: types, named: name, owner: owner, seenBy: token, after: after, limit: limit)
     }
 
-    mutating func read(_ query: [QueryItem]) throws {
+    package mutating func read(_ query: [QueryItem]) throws {
         for item in query {
             let value = item.value ?? ""
             switch item.name {

@@ -2,7 +2,7 @@ import IngestAPI
 import Pinset
 
 /// A description of a pin that includes what its owner has written.
-protocol OwnedDocument {
+package protocol OwnedDocument {
     var name: String { get set }
     var metadata: [String: String] { get set }
     var origins: [String] { get set }
@@ -13,7 +13,7 @@ protocol OwnedDocument {
 
 extension OwnedDocument {
     /// Omits the name, metadata and origins if the token may not see them.
-    func redacted(for token: TokenRecord?) -> Self {
+    package func redacted(for token: TokenRecord?) -> Self {
         let owner = metadata[PinMetadata.ownerKey]
         guard token?.maySee(name: name, owner: owner) == false else { return self }
         var document = self
@@ -24,11 +24,11 @@ extension OwnedDocument {
         return document
     }
 
-    mutating func removeOwnerDetails() {}
+    package mutating func removeOwnerDetails() {}
 }
 
 extension PinDocument: OwnedDocument {}
 
 extension GlobalPinInfo: OwnedDocument {
-    mutating func removeOwnerDetails() { ownerName = nil }
+    package mutating func removeOwnerDetails() { ownerName = nil }
 }

@@ -4,7 +4,7 @@ import ShardPlanner
 
 extension PinChange {
     /// - Parameter now: The time from which `expire-in` counts.
-    init(_ parameters: PinUpdateParameters, now: LogTime) throws {
+    package init(_ parameters: PinUpdateParameters, now: LogTime) throws {
         let (pin, unset) = (parameters.pin, parameters.unsetFields)
         let ownerKey = PinMetadata.ownerKey
         guard pin.metadata[ownerKey] == nil, !parameters.unsetMetadataKeys.contains(ownerKey) else {

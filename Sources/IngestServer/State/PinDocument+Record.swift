@@ -4,7 +4,7 @@ import Pinset
 import ShardPlanner
 
 extension PinDocument {
-    init(_ pin: PinRecord) {
+    package init(_ pin: PinRecord) {
         let kind: PinKind =
             switch pin.type {
             case .pin: .pin

@@ -6,19 +6,29 @@ import PeerRuntime
 import Pinset
 
 /// Lists pins as JSON lines, in slices so that the log never waits long.
-struct PinListing<Line: Encodable & Sendable>: Sendable {
+package struct PinListing<Line: Encodable & Sendable>: Sendable {
     private static var pinsPerRead: Int { 256 }
 
     let driver: any ReplicatedState
     let query: ListQuery
     /// Lines that precede the first page.
-    var prefix: [Line] = []
+    package var prefix: [Line] = []
     /// Returns `nil` to omit the pin.
     let describe: @Sendable (PinRecord, PinsetState) -> Line?
 
+    package init(
+        driver: any ReplicatedState, query: ListQuery, prefix: [Line] = [],
+        describe: @escaping @Sendable (PinRecord, PinsetState) -> Line?
+    ) {
+        self.driver = driver
+        self.query = query
+        self.prefix = prefix
+        self.describe = describe
+    }
+
     /// With `limit`, one page and its cursor. Otherwise the entire list, because ipfs-cluster's
     /// clients ignore cursors. An error in a streamed list aborts the connection.
-    func response(on context: APIContext) async throws -> Response {
+    package func response(on context: APIContext) async throws -> Response {
         let first = try await page(
             after: query.after, limit: query.hasLimit ? query.limit : Self.pinsPerRead)
         let lines = (query.after == nil ? prefix : []) + first.lines

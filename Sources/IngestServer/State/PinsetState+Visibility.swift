@@ -31,7 +31,7 @@ extension PinsetState {
 
     /// Like `root(_:as:seenBy:)`, but an unrestricted token also finds shards and the roots of other
     /// owners. A route that does not require the read scope must redact those.
-    func pin(for cid: CID, as id: ClaimID?, seenBy token: TokenRecord?) -> PinRecord? {
+    package func pin(for cid: CID, as id: ClaimID?, seenBy token: TokenRecord?) -> PinRecord? {
         if let record = root(cid, as: id, seenBy: token) { return pin(of: record) }
         return token?.isRestricted == true ? nil : pins(for: cid).first
     }

@@ -6,7 +6,7 @@ import Pinset
 ///
 /// Unrelated datasets can have the same root, and several tokens the same name. Without `all=true`,
 /// such a removal is refused.
-struct RemovalReach: Sendable {
+package struct RemovalReach: Sendable {
     /// A dataset, or the plain pin of one owner.
     private struct Subject: Hashable {
         let dataset: DatasetID?
@@ -17,7 +17,7 @@ struct RemovalReach: Sendable {
 
     private let takesAll: Bool
 
-    init(of call: APICall) throws {
+    package init(of call: APICall) throws {
         let text = try call.query().first { $0.name == "all" }.map { $0.value ?? "" }
         guard [nil, "true", "false"].contains(text) else {
             throw Problem(.badParameter, "all must be true or false")
@@ -26,7 +26,7 @@ struct RemovalReach: Sendable {
     }
 
     /// - Parameter claims: Those on `root` that the caller may remove.
-    func check(_ claims: [Claim], on root: CID, in state: PinsetState) throws {
+    package func check(_ claims: [Claim], on root: CID, in state: PinsetState) throws {
         let subjects = Set(claims.map { Subject(dataset: $0.version?.dataset, owner: $0.owner) })
         guard !takesAll, subjects.count > 1 else { return }
         let list = Self.list(claims.map { Self.describe($0, in: state) }.sorted())

@@ -17,7 +17,7 @@ extension APICall {
     }
 
     /// For a body that is decoded immediately.
-    func body() async throws -> [UInt8] { try await withBody { $0 } }
+    package func body() async throws -> [UInt8] { try await withBody { $0 } }
 
     private func receiveBody() async throws -> [UInt8] {
         context.acceptBody()

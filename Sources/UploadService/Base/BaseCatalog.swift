@@ -8,14 +8,14 @@ import ShardPlanner
 import ShardReading
 
 /// The shards that an upload may reuse. The journal stores it, so a resume decides the same way.
-struct BaseSelection: Codable, Equatable, Sendable {
+package struct BaseSelection: Codable, Equatable, Sendable {
     let root: String
     let layout: String
     /// Numbers of the layout's shards that were unavailable or corrupt.
     var excludedShards: [Int]
     /// Whether every block that the root reaches is reusable, and the layout has no others from a
     /// CAR.
-    var isComplete: Bool
+    package var isComplete: Bool
     /// The base is a stack whose other blocks the caller may not see.
     var isReachableOnly: Bool?
 }
@@ -42,7 +42,7 @@ package enum BaseName: Sendable {
 /// Finds the earlier version that an upload names, and checks the caller's access to it.
 package struct BaseCatalog: Sendable {
     let peer: CommitEnvironment
-    let reader: BlockReader
+    package let reader: BlockReader
 
     /// - Parameter token: `nil` without access control.
     package func describe(_ name: BaseName, token: TokenRecord?) async throws -> BaseDocument {
@@ -67,7 +67,8 @@ package struct BaseCatalog: Sendable {
     }
 
     /// - Parameter upload: An open upload with this base, whose layers outlive a merge.
-    func load(_ selection: BaseSelection, heldBy upload: UploadID? = nil) async throws -> UploadBase
+    package func load(_ selection: BaseSelection, heldBy upload: UploadID? = nil) async throws
+        -> UploadBase
     {
         let source = try await source(of: selection, heldBy: upload)
         return UploadBase(

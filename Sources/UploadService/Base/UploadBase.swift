@@ -13,7 +13,7 @@ import ShardReading
 package final class UploadBase {
     let selection: BaseSelection
     package let layout: UploadID
-    let root: CID
+    package let root: CID
     private var excluded: Set<CID>
     /// The shards that have become unreadable during the upload, each with the `reusedByteCount` at
     /// that time. The journal keeps them, so that a replay stops reusing them at the same block.
@@ -43,7 +43,9 @@ package final class UploadBase {
     }
 
     /// Whether everything below a listed block is listed too, provided that the base is complete.
-    var listsOnlyLiveBlocks: Bool { layers == [layout] || selection.isReachableOnly == true }
+    package var listsOnlyLiveBlocks: Bool {
+        layers == [layout] || selection.isReachableOnly == true
+    }
 
     /// Switches to the layers that an upload holds, which a merge may have changed before it opened.
     func follow(_ upload: UploadID) async throws {
@@ -121,7 +123,7 @@ package final class UploadBase {
     }
 
     /// The verified bytes of a block, from the skeleton if possible.
-    func bytes(of block: IndexedBlock) async throws -> [UInt8] {
+    package func bytes(of block: IndexedBlock) async throws -> [UInt8] {
         if block.entry.hasNode, let index {
             return Array(try await index.nodes([block])[0].readableBytesView)
         }
@@ -144,7 +146,7 @@ package final class UploadBase {
         }
     }
 
-    func locate(_ cids: [CID]) async throws -> [IndexedBlock?] {
+    package func locate(_ cids: [CID]) async throws -> [IndexedBlock?] {
         try await index?.locate(cids, excluding: excluded) ?? cids.map { _ in nil }
     }
 

@@ -1,5 +1,6 @@
 import ClusterCore
 import EtcdSupervisor
+import IPFSServer
 import ImportService
 import IngestAPI
 import IngestServer

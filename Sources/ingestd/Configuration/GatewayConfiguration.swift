@@ -1,3 +1,4 @@
+import IPFSServer
 import IngestServer
 
 /// The settings of the read-only listener.

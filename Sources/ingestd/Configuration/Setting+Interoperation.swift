@@ -1,3 +1,4 @@
+import IPFSServer
 import IngestAPI
 import IngestServer
 

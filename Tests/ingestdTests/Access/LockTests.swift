@@ -6,6 +6,7 @@ import PeerRuntime
 import Pinset
 import Testing
 
+@testable import IPFSServer
 @testable import IngestServer
 @testable import ingestd
 

@@ -8,6 +8,7 @@ import ShardPlanner
 import Testing
 import UploadService
 
+@testable import IPFSServer
 @testable import ingestd
 
 /// The routes that know one pin per CID act on the caller's claims.

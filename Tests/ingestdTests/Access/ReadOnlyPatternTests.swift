@@ -4,6 +4,7 @@ import Multiformats
 import Pinset
 import Testing
 
+@testable import IPFSServer
 @testable import IngestServer
 @testable import ingestd
 

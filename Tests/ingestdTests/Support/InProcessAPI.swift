@@ -10,6 +10,7 @@ import NIOEmbedded
 import Testing
 import UploadService
 
+@testable import IPFSServer
 @testable import IngestServer
 @testable import ingestd
 

@@ -3,6 +3,8 @@ import NIOCore
 import Synchronization
 import UploadService
 
+@testable import IPFSServer
+
 /// A trustless gateway in memory, whose responses a test can replace.
 final class MockGateway: Gateway {
     struct Request: Hashable {
