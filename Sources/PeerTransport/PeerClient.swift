@@ -270,7 +270,7 @@ package final class PeerClient: PeerNetwork {
     private static func failure(_ response: PeerResponse, of peer: PeerID) -> PeerError {
         let message = String(buffer: response.body).trimmingCharacters(in: .whitespacesAndNewlines)
         let header = response.headers.first(name: PeerFailureKind.headerName)
-        switch PeerFailureKind(header: header, status: response.status, message: message) {
+        switch PeerFailureKind(header: header) {
         case .corrupt: return .corrupt(peer, message: message)
         case .other: return .refused(peer, status: response.status, message: message)
         }

@@ -89,7 +89,7 @@ struct RebalanceCommand: AsyncParsableCommand {
         do {
             return try await client.plan(fileByteCounts: [], [], after: ClusterChange()).capacity
         } catch ClientError.refused {
-            // Release 0.8.0 needs quorum for that. The plan itself is complete without it.
+            // The plan itself is complete without that.
             return nil
         }
     }

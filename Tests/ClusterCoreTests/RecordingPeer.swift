@@ -150,6 +150,6 @@ extension StateRebuild {
             FoundFile($0.shard, generation: $0.generation, position: nil)
         }
         try self.init(
-            [survey], backup: backup, previous: previous, beginsEpoch: !facts.isEmpty, at: time)
+            [survey], backup: backup, previous: previous, at: time)
     }
 }

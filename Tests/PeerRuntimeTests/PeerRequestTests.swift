@@ -55,10 +55,8 @@ struct PeerRequestTests {
     }
 
     @Test func status500AloneDoesNotMeanCorruption() {
-        let released = "block b in shard s does not match its CID: the file on disk is damaged"
-        #expect(PeerFailureKind(header: nil, status: 500, message: "internal error") == .other)
-        #expect(PeerFailureKind(header: nil, status: 500, message: released) == .corrupt)
-        #expect(PeerFailureKind(header: "other", status: 500, message: released) == .other)
-        #expect(PeerFailureKind(header: "corrupt", status: 500, message: "") == .corrupt)
+        #expect(PeerFailureKind(header: nil) == .other)
+        #expect(PeerFailureKind(header: "other") == .other)
+        #expect(PeerFailureKind(header: "corrupt") == .corrupt)
     }
 }

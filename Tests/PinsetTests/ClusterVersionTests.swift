@@ -26,24 +26,6 @@ struct ClusterVersionTests {
         #expect(cluster.holders(of: "s").isEmpty)
     }
 
-    @Test func aVersion1CommitThatWouldWeakenAPinIsDetected() {
-        var cluster = TestCluster(version: 1)
-        cluster.add(TestAdd(name: "survey", min: 2))
-        let cases: [(TestAdd, [String])] = [
-            (TestAdd(), ["name", "replicas"]),
-            (TestAdd(name: "renamed", min: 3, shards: ["t"]), []),
-            (TestAdd(caller: .bob, name: "survey", min: 2), ["owner"]),
-            (
-                TestAdd(name: "survey", min: 2, shards: ["x"], hasUnreachableBlocks: true),
-                ["blocks from an earlier CAR"]
-            ),
-        ]
-        for (add, losses) in cases {
-            let (id, commit) = cluster.prepare(add)
-            #expect(cluster.state.lossesWithoutMerge(id, commit) == losses)
-        }
-    }
-
     @Test func aVersion1CommitAfterActivationOnlyAddsRedundancy() throws {
         var cluster = TestCluster(version: 2)
         cluster.add(TestAdd(name: "survey", min: 2))

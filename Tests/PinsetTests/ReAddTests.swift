@@ -20,17 +20,11 @@ struct ReAddTests {
     }
 
     @Test func theLayoutThatListsUnreachableBlocksStays() throws {
-        var (cluster, archive, again) = try reusingACAR(version: 3)
+        var (cluster, archive, again) = try reusingACAR(version: ClusterVersion.newest)
         try cluster.commit(again, as: "r", live: 8)
         try cluster.check()
         #expect(try cluster.log.record().uploads == [archive])
         #expect(cluster.state.layoutsWithDeadBlocks.isEmpty)
-    }
-
-    @Test func version2DetectsTheCommitThatWouldLoseThem() throws {
-        let (cluster, _, again) = try reusingACAR(version: 2)
-        let commit = try cluster.makeCommit(again, as: "r", live: 8)
-        #expect(cluster.state.harmInVersion2(again, commit) != nil)
     }
 
     @Test(arguments: [true, false])

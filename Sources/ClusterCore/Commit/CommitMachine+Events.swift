@@ -14,7 +14,7 @@ extension CommitMachine {
         package var quotaByteCount: Int?
         /// Whether another process may have to continue the upload.
         package var isResumable = false
-        /// How long the upload waits for its coordinator, from cluster version 6 on.
+        /// How long the upload waits for its coordinator.
         package var leaseSeconds: Int?
         /// For a stream, the upload that it joins.
         package var leader: UploadID?

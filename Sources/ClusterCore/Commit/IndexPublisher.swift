@@ -15,7 +15,7 @@ package struct IndexPublisher: Sendable {
         peer = environment
     }
 
-    /// Requires cluster version 2. A failure leaves nothing behind.
+    /// A failure leaves nothing behind.
     ///
     /// - Parameter layout: A flat layout, a layer or an open upload.
     package func publish(

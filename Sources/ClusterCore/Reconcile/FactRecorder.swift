@@ -10,7 +10,7 @@ import Synchronization
 /// Keeps the facts of all sources in the data directory and on every online disk (RFC 0034).
 ///
 /// Each folder is brought up to date by itself, so a failed or slow disk holds up no other, and
-/// catches up when it returns. It writes nothing before cluster version 4.
+/// catches up when it returns.
 package final class FactRecorder: BackgroundWorker {
     /// One opening of a folder.
     private final class Target: Sendable {

@@ -11,8 +11,6 @@ import Synchronization
 ///
 /// Each peer derives all records from its own state. Any disk that has a shard therefore has the
 /// records that name it, wherever drains and repairs have moved the shard.
-///
-/// It writes nothing before cluster version 2: older programs cannot read sequenced records.
 package final class RootRecorder: BackgroundWorker {
     private struct Backlog {
         var dirty: Set<UploadID> = []

@@ -18,7 +18,7 @@ package struct PathChange: Equatable, Sendable {
         /// directory that is empty in the underlying tree.
         case prune
         /// Replaces the time and attributes of the file with this CID, or of the directory for `nil`.
-        /// It has no effect on any other entry, and none on the tree. Needs cluster version 5.
+        /// It has no effect on any other entry, and none on the tree.
         case amend(CID?)
     }
 

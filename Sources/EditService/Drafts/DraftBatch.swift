@@ -17,7 +17,7 @@ import ShardPlanner
 ///     4. Seal, write the draft  write                   1 command, which also opens the next spare
 ///     5. Record it and respond  DraftWriter.respond     1 durable root record on this peer
 ///
-/// Step 4 takes a second command, in `propose`, before cluster version 4, after a concurrent write
+/// Step 4 takes a second command, in `propose`, after a concurrent write
 /// through another peer, and close to a quota. A layer with more than one shard or 256 blocks also
 /// stores an index. A part has done step 2, and stored its file, while its body arrived.
 ///

@@ -29,7 +29,6 @@ package struct EditDestination: Equatable, Sendable {
     package var asRemoval: EditDestination {
         var removal = self
         removal.quotaByteCount = nil
-        // Both flags exist from cluster version 4 on.
         removal.options.request?.isRemoval = options.request?.isEdit == true
         return removal
     }

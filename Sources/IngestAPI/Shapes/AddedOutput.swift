@@ -22,7 +22,7 @@ package struct AddedOutput: Equatable, Sendable, Codable {
     package var reusedBytes: UInt64?
     /// The additional roots of a CAR, which were pinned too.
     package var otherRoots: [String]?
-    /// Only on the root of an add with a name, from cluster version 3 on.
+    /// Only on the root of an add with a name.
     package var dataset: AddedVersion?
     /// Only on the root of an upload with a target.
     package var edit: EditDocument?

@@ -67,8 +67,6 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
     package var bytesIfEmpty = 0
     /// Present if `cluster.refuse-weaker-placement` excludes further tiers.
     package var refusedBytes: Int?
-    /// From release 0.8.0, whose shards do not shrink: the shard size that small disks need.
-    package var shardBytes: Int?
     /// Present if a server or disk is down, whose space the figures omit.
     package var omitsOfflineSpace: Bool?
     /// Present if new shards survive no zone, although they could at the cost of a server.
@@ -83,7 +81,6 @@ package struct CapacityDocument: Equatable, Sendable, Codable {
         case bytesAfterRebalance = "bytes_after_rebalance"
         case bytesIfEmpty = "bytes_if_empty"
         case refusedBytes = "refused_bytes"
-        case shardBytes = "shard_bytes"
         case omitsOfflineSpace = "omits_offline_space"
         case zoneAlternative = "zone_alternative"
         case isLimitedByQuota = "limited_by_quota"

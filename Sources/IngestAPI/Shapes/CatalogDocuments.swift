@@ -151,7 +151,7 @@ package struct ResolutionDocument: Equatable, Sendable, Codable {
     /// Absent for a CID.
     package var name: String?
     package var owner: String?
-    /// Absent for a CID, and before cluster version 3.
+    /// Absent for a CID.
     package var version: Int?
     /// The names of the dataset's drafts, if it has any and the version is its newest.
     package var drafts: [String]?

@@ -16,7 +16,7 @@ public struct UploadOptions: Sendable {
 
     /// The dataset name. An upload appends a version to the owner's dataset with this name.
     public var name: String?
-    /// Describes the version. Requires `name` and cluster version 3, like `ifVersion`.
+    /// Describes the version. Requires `name`, like `ifVersion`.
     public var message: String?
     /// The upload fails with `version-conflict` unless this version is the newest; 0 for none.
     public var ifVersion: Int?

@@ -14,7 +14,7 @@ package struct SourceUpload: Sendable {
         package var version: VersionSummary?
         /// The further roots of a CAR, which are pinned too.
         package var otherRoots: [CID] = []
-        /// `nil` without a name, and before cluster version 3.
+        /// `nil` without a name.
         package var dataset: AddedVersion?
         /// Set for an upload with a target.
         package var edit: EditDocument?

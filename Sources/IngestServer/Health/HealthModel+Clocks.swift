@@ -32,7 +32,7 @@ extension HealthModel {
                     message: "cluster time is \(Self.text(lead)) ahead of the servers' clocks, so "
                         + "new timestamps and expiry times may be wrong",
                     remedy: "synchronize all clocks; if they are correct, cluster time is reset "
-                        + "within an hour (before cluster version 4, only if no date would be lost)"
+                        + "within an hour"
                 ))
         }
         if let seconds = observed.clockJumpMilliseconds.map({ $0 / 1000 }) {

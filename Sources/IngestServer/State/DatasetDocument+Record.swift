@@ -16,7 +16,7 @@ extension DatasetDocument {
         shards.overReplicated = assessor.condition(of: stored, in: state).census.overReplicated
     }
 
-    /// - Parameter claim: The one that `record` shows; `nil` before cluster version 3.
+    /// - Parameter claim: The one that `record` shows.
     init(
         _ record: RootRecord, describing claim: Claim?, in state: PinsetState,
         with assessor: inout RootAssessor

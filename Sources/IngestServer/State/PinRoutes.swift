@@ -136,7 +136,7 @@ struct PinRoutes: Sendable {
 }
 
 extension PinsetState {
-    /// The one version that a name means, or all claims on a CID. Empty before cluster version 3.
+    /// The one version that a name means, or all claims on a CID.
     func claims(addressedBy target: Resolution) -> [Claim] {
         claims(on: target.root).filter { target.claim == nil || $0.id == target.claim?.id }
     }

@@ -7,13 +7,7 @@ package enum PeerFailureKind: String, Sendable {
 
     package static let headerName = "Ingest-Peer-Failure"
 
-    /// - Parameter header: Absent in responses of release 0.1.0, which are classified by their text.
-    package init(header: String?, status: Int, message: String) {
-        if let header {
-            self = PeerFailureKind(rawValue: header) ?? .other
-        } else {
-            let namesFile = message.hasPrefix("shard file ") || message.hasPrefix("block ")
-            self = status == 500 && namesFile ? .corrupt : .other
-        }
+    package init(header: String?) {
+        self = header.flatMap(PeerFailureKind.init(rawValue:)) ?? .other
     }
 }

@@ -20,16 +20,15 @@ package enum PeerRequest: Equatable, Sendable {
     case signReceipt
     /// Responds with the block, or with 404 once the peer has applied `minimumIndex`.
     case block(CID, minimumIndex: LogIndex)
-    /// The body is a message for `PeerReadService`. Requires cluster version 2.
+    /// The body is a message for `PeerReadService`.
     case read
     /// The body is the shard. Responds with a `SignedReceipt` as JSON.
     case store(ShardTransfer)
     /// Ends the peer's pending recovery, if it has one.
     case finishRecovery
-    /// Makes a root record durable once the peer has applied `minimumIndex`. Since release 0.5.0.
+    /// Makes a root record durable once the peer has applied `minimumIndex`.
     case saveRecord(UploadID, minimumIndex: LogIndex)
     /// The body is a small write to a draft. Any status but 200 means that it was not stored.
-    /// Requires cluster version 6.
     case write(minimumIndex: LogIndex)
     /// A client's request for an upload that the peer coordinates.
     case forwarded(method: String, target: String)

@@ -9,7 +9,7 @@ package struct ShardTransfer: Equatable, Sendable {
     package let number: Int
     package let framing: ShardFraming
     package let allocationVersion: Int
-    /// Increases with each transfer of a coordinator. Peers of cluster version 1 always use 0.
+    /// Increases with each transfer of a coordinator.
     package let attempt: UInt64
     /// The receiver applies the log up to this index before it looks for the reservation.
     package let minimumIndex: LogIndex

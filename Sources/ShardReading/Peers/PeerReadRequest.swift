@@ -4,9 +4,9 @@ import Pinset
 import ShardPlanner
 import ShardStorage
 
-/// The read requests between peers, available from cluster version 2 (RFC 0018).
+/// The read requests between peers (RFC 0018).
 ///
-/// `disk` and `audit` are sent only to peers with disks, which have cluster version 4.
+/// `disk` and `audit` are sent only to peers with disks.
 package enum PeerReadRequest: Equatable, Sendable {
     package struct Extent: Equatable, Sendable {
         let copy: ShardCopyID

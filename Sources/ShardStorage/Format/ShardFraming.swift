@@ -4,7 +4,7 @@ import Multiformats
 package enum ShardFraming: Equatable, Sendable {
     /// The CARv1 of a sealed shard. `blockCount` excludes list nodes.
     case archive(shard: CID, blockCount: Int)
-    /// The sections before the closing list nodes, then `finalFrame`. Requires cluster version 2.
+    /// The sections before the closing list nodes, then `finalFrame`.
     case stream
 
     /// Starts the final frame. No section starts with it, because sections are never empty.

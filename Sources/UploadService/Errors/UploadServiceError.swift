@@ -116,8 +116,8 @@ package enum UploadServiceError: CodedError, Equatable {
         case .notResumable(let id):
             "upload \(id) is a single request and cannot be resumed; use GET for its status"
         case .notContinuable(let id):
-            "upload \(id) cannot be continued on another peer, because it is a single request, or "
-                + "cluster version 6 is not active; start a new upload"
+            "upload \(id) cannot be continued on another peer, because it is a single request; "
+                + "start a new upload"
         case .coordinatorDown(let id):
             "the peer that coordinates upload \(id) is down; the upload waits for it until its "
                 + "lease expires, so retry later"

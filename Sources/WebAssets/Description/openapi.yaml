@@ -47,7 +47,7 @@ paths:
         - &ifAbsent {name: if-absent, in: query, description: 'With a target and no draft: fail with 412 if the upload would replace a file with other content', schema: {type: boolean, default: false}}
         - &replace {name: replace, in: query, description: 'Permits what otherwise fails with would-replace: a single file in place of a directory, or content replaced by a source without files or by an empty file without a declared length', schema: {type: boolean, default: false}}
         - &draft {name: draft, in: query, description: 'Write to this draft instead of creating a version. An upload also needs a target', schema: {type: string, maxLength: 64}}
-        - &temporary {name: temporary, in: query, description: 'If this write creates the draft, the ingest scope can discard it, it expires after api.upload-lease without a write, and its commit fails if its data cannot be read. Requires cluster version 9', schema: {type: boolean, default: false}}
+        - &temporary {name: temporary, in: query, description: 'If this write creates the draft, the ingest scope can discard it, it expires after api.upload-lease without a write, and its commit fails if its data cannot be read', schema: {type: boolean, default: false}}
         - &draftID {name: draft-id, in: query, description: 'The draft_id of an earlier write. Fail with draft-not-found if that draft has been committed or discarded, or has expired', schema: {type: integer, minimum: 1}}
         - &message {name: message, in: query, description: 'Describes the version, in at most 4096 bytes. Requires a name', schema: {type: string}}
         - &ifVersion {name: if-version, in: query, description: 'Fail with version-conflict unless this version is the newest; 0 requires that there is none', schema: {type: integer, minimum: 0}}
@@ -415,12 +415,12 @@ paths:
         - {name: Upload-Length, in: header, schema: {type: integer, minimum: 0}}
         - {name: Upload-Complete, in: header, description: '?1 if the body contains the entire upload', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Lease, in: header, description: 'Seconds of inactivity before the upload expires; can only shorten the configured lease', schema: {type: integer, minimum: 1}}
-        - {name: Upload-Continues, in: header, description: 'ID of an upload of the same owner. The new upload ends it and takes over its sealed shards, so that their blocks are not stored again. Needs cluster version 6', schema: {type: string}}
+        - {name: Upload-Continues, in: header, description: 'ID of an upload of the same owner. The new upload ends it and takes over its sealed shards, so that their blocks are not stored again', schema: {type: string}}
         - {name: Upload-Dataset, in: header, description: 'The id of GET /catalog/NAME. The upload writes to that dataset even after a rename, and fails if it was removed. POST /add takes it too', schema: {type: integer, minimum: 1}}
         - {name: Upload-New-Terms, in: header, description: 'An upload that joins or continues one with the same name inherits its dataset, its policy and its admission. With ?1, it takes only the shards', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Piped, in: header, description: '?1 if the content comes from a pipe, so that a length of zero is not deliberate. POST /add takes it too', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Blocks, in: header, description: 'About how many blocks the streams of this upload will send. Upload-Warning in the response says if the server lacks the scratch space to commit them', schema: {type: integer, minimum: 0}}
-        - {name: Upload-Joins, in: header, description: 'ID of an open upload of the same owner. The new upload is a stream of it, and takes a CAR without a root. Completing a stream seals its shards, which the upload that continues the joined one takes over. Needs cluster version 7', schema: {type: string}}
+        - {name: Upload-Joins, in: header, description: 'ID of an open upload of the same owner. The new upload is a stream of it, and takes a CAR without a root. Completing a stream seals its shards, which the upload that continues the joined one takes over', schema: {type: string}}
         - {name: Idempotency-Key, in: header, description: Repeating a request with the same key and token returns the same upload, schema: {type: string, minLength: 1, maxLength: 256}}
       requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary}}}}
       responses:
@@ -439,7 +439,7 @@ paths:
       summary: Get upload limits and supported tus extensions.
       security: [{token: [read, ingest]}]
       responses:
-        "204": {description: 'See the Upload-Limit and Tus-* headers. From cluster version 7 on, Upload-Streams has the most streams that one client should send to this peer.'}
+        "204": {description: 'See the Upload-Limit and Tus-* headers. Upload-Streams has the most streams that one client should send to this peer.'}
         4XX: *failure
   /uploads/{id}/blocks:
     parameters: [{name: id, in: path, required: true, schema: {type: string, examples: [0123456789abcdef0123456789abcdef]}}]
@@ -453,7 +453,7 @@ paths:
         header Upload-Offline-Bytes has their size.
       security: [{token: [ingest]}]
       parameters:
-        - {name: by-shard, in: query, description: 'From cluster version 8 on, each key is followed by a big-endian size of 4 bytes, and the key of a shard with the size 0 precedes its blocks', schema: {type: boolean}}
+        - {name: by-shard, in: query, description: 'Each key is followed by a big-endian size of 4 bytes, and the key of a shard with the size 0 precedes its blocks', schema: {type: boolean}}
       responses:
         "200": {description: 'Multihash keys of 32 bytes each, in no particular order.', content: {application/octet-stream: {schema: {type: string, format: binary}}, application/vnd.ingestd.shard-listing: {}}}
         4XX: *failure
@@ -464,7 +464,7 @@ paths:
       summary: Release sealed shards that the upload no longer needs.
       description: >-
         The body has up to 1,000 shard keys from by-shard. Afterwards, the upload and its streams accept no data, and
-        can only be continued or aborted. Needs cluster version 8.
+        can only be continued or aborted.
       security: [{token: [ingest]}]
       requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary}}}}
       responses:
@@ -946,7 +946,7 @@ paths:
     get:
       tags: [datasets]
       operationId: catalog
-      summary: List the datasets that the token may see, by name. All /catalog paths require cluster version 3.
+      summary: List the datasets that the token may see, by name.
       security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
       parameters:
         - *owner
@@ -1168,9 +1168,9 @@ paths:
       operationId: setVersionAttributes
       summary: Replace the provisional attributes of a mirrored version with those of its original.
       description: >-
-        Requires cluster version 4. It succeeds once for a version that was added with a version number.
-        With amended-at and cluster version 5, it amends the attributes of the newest version instead.
-        With merge and cluster version 6, amendments of the two sides are merged object by object.
+        It succeeds once for a version that was added with a version number.
+        With amended-at, it amends the attributes of the newest version instead.
+        With merge, amendments of the two sides are merged object by object.
       security: [{token: [ingest]}]
       parameters:
         - *attributeBase
@@ -1425,7 +1425,7 @@ paths:
         - *selectedDraft
         - *seenDraft
         - *draftID
-        - {name: new-version, in: query, description: 'Make a version even if only S3 attributes have changed, also by an earlier commit. Requires cluster version 6', schema: {type: boolean, default: false}}
+        - {name: new-version, in: query, description: 'Make a version even if only S3 attributes have changed, also by an earlier commit', schema: {type: boolean, default: false}}
         - {name: overwrite, in: query, description: 'Also replace the paths that have changed since the draft wrote them, instead of failing with commit-conflict', schema: {type: boolean, default: false}}
         - {name: skip-lost, in: query, description: 'Leave out the writes whose list of changes is lost', schema: {type: boolean, default: false}}
       responses: *edited
@@ -1754,7 +1754,7 @@ paths:
     get:
       tags: [service]
       operationId: audit
-      summary: List the audit trail. An admin sees all entries, and any other token those of its owner. Needs cluster version 4.
+      summary: List the audit trail. An admin sees all entries, and any other token those of its owner.
       security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
       parameters:
         - {name: dataset, in: query, description: Selects the datasets that have or had this name, schema: {type: string}}
@@ -1833,7 +1833,7 @@ paths:
         - {name: expire-in, in: query, schema: {type: string, example: 720h}}
         - {name: quota, in: query, description: 'Storage limit of the owner, in bytes or with a unit, e.g. 500GiB. The value none removes it, and needs cluster version 10. If omitted, the owner keeps its quota', schema: {type: [integer, string], minimum: 0}}
         - {name: dataset, in: query, description: 'Restricts the token to datasets whose names match a pattern, with * and ? as wildcards. Repeatable', schema: {type: string}}
-        - {name: read-dataset, in: query, description: 'Like dataset, but the token can only read these. Needs the read scope and cluster version 9. Repeatable', schema: {type: string}}
+        - {name: read-dataset, in: query, description: 'Like dataset, but the token can only read these. Needs the read scope. Repeatable', schema: {type: string}}
         - {name: source, in: query, description: 'A URL prefix that a token with the import scope may import from. Repeatable', schema: {type: string}}
       responses:
         "200": &newToken
@@ -1983,7 +1983,7 @@ paths:
     post:
       tags: [peers]
       operationId: beginMaintenance
-      summary: Postpone the repair of the peers' files and the replacement of their votes. Requires cluster version 4.
+      summary: Postpone the repair of the peers' files and the replacement of their votes.
       security: [{token: [admin]}]
       parameters: [{name: for, in: query, required: true, description: 'The duration, from 1s to 24h', schema: {type: string, examples: [1h]}}]
       responses:
@@ -2003,7 +2003,7 @@ paths:
     post:
       tags: [peers]
       operationId: demotePeer
-      summary: Exclude a peer from voting. Its vote moves in the background. Requires managed etcd and cluster version 4.
+      summary: Exclude a peer from voting. Its vote moves in the background. Requires managed etcd.
       security: [{token: [admin]}]
       responses: {"204": *done, 4XX: *failure, 5XX: *unable}
     delete:
@@ -2050,7 +2050,7 @@ paths:
     post:
       tags: [peers]
       operationId: drainDisk
-      summary: Drain a disk. Its files move to other disks and it receives no new ones. Requires cluster version 4.
+      summary: Drain a disk. Its files move to other disks and it receives no new ones.
       security: [{token: [admin]}]
       responses: {"204": *done, 4XX: *failure, 5XX: *unable}
     delete:
@@ -2107,7 +2107,7 @@ paths:
                         address: {type: string}
                         links:
                           type: object
-                          description: Its probes by peer ID. Absent if it is unreachable, or has release 0.8.0 or older.
+                          description: Its probes by peer ID. Absent if it is unreachable.
                           additionalProperties:
                             type: object
                             required: [state]
@@ -2649,7 +2649,6 @@ components:
             drain_stalls: {type: boolean, description: Present if the data of a drain does not fit on the other disks.}
             drain_weakens: {type: boolean, description: Present if it fits only with less protection.}
         lacks_quorum: {type: boolean, description: Present in a plan whose figures may be outdated.}
-        shard_bytes: {type: integer, description: 'Only from release 0.8.0, whose shards do not shrink: the shard size that small disks need.'}
         omits_offline_space: {type: boolean, description: Present if a server or disk is down.}
         limited_by_quota: {type: boolean, description: "Present if the quota of a restricted token's owner ends the tiers."}
         zone_alternative: {$ref: '#/components/schemas/ToleratedFailures', description: 'Present if new shards survive no zone, although they could at the cost of a server.'}
@@ -2735,7 +2734,7 @@ components:
       properties:
         name: {type: string, description: Absent for a CID.}
         owner: {type: string}
-        version: {type: integer, description: Absent for a CID and before cluster version 3.}
+        version: {type: integer, description: Absent for a CID.}
         drafts: {type: array, items: {type: string}, description: 'The names of the drafts, if there are any and the version is the newest.'}
         incomplete: {type: boolean, description: 'Present if the reference names no version, and the dataset has uncommitted S3 objects for which no commit is scheduled.'}
     Fetch:

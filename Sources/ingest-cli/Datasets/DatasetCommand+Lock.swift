@@ -9,7 +9,7 @@ extension DatasetCommand {
             discussion: """
                 Until the lock ends, no token can remove the version, let it expire or lower its \
                 redundancy. A lock can be extended, but never shortened. Requires the manage or \
-                admin scope, and cluster version 4.
+                admin scope.
 
                 Examples:
                   ingest-cli dataset lock photos@7 --for 30d

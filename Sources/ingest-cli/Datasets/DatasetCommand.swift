@@ -7,8 +7,7 @@ struct DatasetCommand: AsyncParsableCommand {
         commandName: "dataset", abstract: "List, configure, tag, remove and restore datasets.",
         discussion: """
             A dataset is an owner's named sequence of numbered versions, and `add --name` creates \
-            it. NAME@7, NAME@TAG and NAME@latest select a version wherever a root is accepted. \
-            These commands require cluster version 3.
+            it. NAME@7, NAME@TAG and NAME@latest select a version wherever a root is accepted.
 
             Examples:
               ingest-cli dataset ls

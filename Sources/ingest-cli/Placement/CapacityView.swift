@@ -11,7 +11,7 @@ struct CapacityView {
     let present: CapacityDocument?
 
     var lines: [String] {
-        let further = capacity.weakerSentences(refusal: "Beyond that, uploads are refused")
+        let further = capacity.weakerSentences
         let moves = warnings + moveSentences + [comparison, zoneLoss].compactMap(\.self)
         let table = servers.map { [""] + self.table(of: $0).laidOutLines } ?? []
         return capacity.briefLines + Self.wrapped(further + outageSentences + moves) + table

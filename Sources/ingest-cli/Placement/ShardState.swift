@@ -4,7 +4,7 @@ import IngestAPI
 enum ShardState: Comparable, CaseIterable {
     case healthy, overReplicated, misplaced, underReplicated, unavailable
 
-    /// - Parameter peerCount: Needed only for the tables of release 0.1.0.
+    /// - Parameter peerCount: The number of replicas that "every server" means.
     static func all(in table: ShardTable, peerCount: Int) -> [ShardState] {
         zip(table.copies(peerCount: peerCount), table.shards).map { copies, shard in
             switch copies {

@@ -16,7 +16,7 @@ extension CapacityDocument {
     /// What happens to further data.
     ///
     /// - Parameter refusal: Says that further data is refused.
-    func weakerSentences(refusal: String) -> [String] {
+    var weakerSentences: [String] {
         // The last few shards of a full cluster can each have their own tolerance.
         var texts = tiers.dropFirst().filter { $0.bytes > totalBytes / 100 }.map {
             let (size, best) = (ByteCountText.text($0.bytes), tiers[0].toleratedFailures)
@@ -31,12 +31,7 @@ extension CapacityDocument {
                     + "parity, would allow both.")
         }
         if refusedBytes != nil {
-            texts.append("\(refusal) (cluster.refuse-weaker-placement).")
-        }
-        if let shardBytes {
-            texts.append(
-                "The disks are small for the shard size, so a large upload fits only with "
-                    + "--shard-size \(shardBytes >> 20)MiB.")
+            texts.append("Beyond that, uploads are refused (cluster.refuse-weaker-placement).")
         }
         return texts
     }

@@ -86,14 +86,6 @@ struct DateCorrectionTests {
         #expect(try removed(by: Retention(daily: 2)) == Array(1...7))
     }
 
-    @Test mutating func version3IsNotResetAtTheCostOfADate() {
-        cluster = TestCluster(version: 3)
-        add(on: 0..<2)
-        #expect(cluster.state.keepsDates(resettingTimeTo: slowTime))
-        add(on: [2])
-        #expect(!cluster.state.keepsDates(resettingTimeTo: slowTime))
-    }
-
     @Test mutating func version3EntriesReplayWithoutAnOriginalDate() throws {
         cluster = TestCluster(version: 3)
         add(on: [2])
