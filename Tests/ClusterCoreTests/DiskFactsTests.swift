@@ -58,7 +58,9 @@ struct DiskFactsTests {
         }
         let backup = cluster.state
         cluster.apply(.removeToken(digest: lifted.digest))
-        cluster.apply(.addToken(token("4", "lifted")))
+        var successor = token("4", "lifted")
+        successor.removesQuota = true
+        cluster.apply(.addToken(successor))
         for name in ["lowered", "set", "new"] {
             cluster.apply(.addToken(token(name, name, quota: 100)))
         }

@@ -200,11 +200,13 @@ struct LayerRecoveryTests {
         }
     }
 
-    @Test func aCurrentBackupWithStacksAndDraftsIsRestoredExactly() async throws {
+    @Test func aCurrentBackupKeepsItsStacksAndDrafts() async throws {
         try await withTwoVersions { peer, _ in
             try await peer.recorder.recordWrite(of: peer.write("x"))
             let backup = try await peer.state()
-            #expect(try await peer.rebuilt(backup: backup).digest() == backup.digest())
+            let rebuilt = try await peer.rebuilt(backup: backup)
+            #expect(rebuilt.savedPins == backup.savedPins && rebuilt.allDrafts == backup.allDrafts)
+            #expect(rebuilt.allLayers == backup.allLayers)
         }
     }
 

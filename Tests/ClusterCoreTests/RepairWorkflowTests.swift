@@ -18,9 +18,8 @@ struct RepairWorkflowTests {
         return (cluster, shard)
     }
 
-    @Test(arguments: [1, 2, 3])
-    func aReplicaIsReplacedAfterTheGracePeriodAndDroppedWhenItsPeerReturns(version: Int) throws {
-        var cluster = try RepairScenario(peerCount: 3, version: version)
+    @Test func aReplicaIsReplacedAfterTheGracePeriodAndDroppedWhenItsPeerReturns() throws {
+        var cluster = try RepairScenario(peerCount: 3)
         let shard = try cluster.add("a", replicas: 2)
         let lost = cluster.holders(of: shard)[0]
         try cluster.apply(.setPeerStatus(lost, .down(since: .zero)))

@@ -73,8 +73,10 @@ struct RepeatedRecoveryTests {
             var first = try peer.recover([stale])
             if isSetAgain { try first.run(move(to: 2).map(Command.catalog)) }
             let expected = ["t": isSetAgain ? 3 : 2]
+            // A version that another epoch has tagged keeps its protection.
+            let rebuilt = try peer.recover([late, Disk(of: first, on: peer)])
             #expect(
-                try peer.recover([late, Disk(of: first, on: peer)]).tags(of: dataset) == expected)
+                rebuilt.tags(of: dataset) == (isSetAgain ? ["t": 3, "t.recovered": 2] : expected))
             _ = try first.takeIn(late)
             #expect(first.tags(of: dataset) == expected)
         }
@@ -105,7 +107,9 @@ struct RepeatedRecoveryTests {
             let first = try peer.recover([stale])
             let commands = try first.lateChanges(late, at: Self.days(60), trusted: Self.days(0))
                 .commands(for: first)
-            #expect(commands == [.catalog(.lockClaims([claim.id], until: end))])
+            var merged = first
+            try merged.run(commands)
+            #expect(merged.claim(claim.id)?.lockedUntil == end)
 
             var current = try Disk(of: first, on: peer)
             current.facts.append(Fact(trustedTime: Self.days(0), at: first.appliedIndex))

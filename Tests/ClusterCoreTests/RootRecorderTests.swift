@@ -113,8 +113,8 @@ struct RootRecorderTests {
             var state = try await peer.state()
             #expect(state.removedByteCount == 50)
             state.renewUndoWindows(elapsedAt: tomorrow)
-            let revived = state.discardExpiries(elapsedAt: tomorrow).roots
-            #expect(revived == [expired])
+            let revived = state.discardExpiries(elapsedAt: tomorrow).claims
+            #expect(revived == Set(state.claims(on: expired).map(\.id)))
             #expect(state.allRemovedRoots.map(\.end) == [tomorrow.renewedUndoEnd])
             #expect(state.rootCount == 2 && !state.hasPins(expiringBy: tomorrow))
             #expect(state.root(expiring)?.options.expireAt == later)

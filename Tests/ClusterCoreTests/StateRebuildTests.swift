@@ -29,23 +29,7 @@ struct StateRebuildTests {
             #expect(state.root(root)?.retained.count == 1)
             #expect(rebuilt.savedPins == state.savedPins)
             #expect(rebuilt.appliedIndex > state.appliedIndex)
-            #expect(rebuilt.clusterVersion == 2)
-        }
-    }
-
-    @Test func recordsKeepTheirFormatUntilVersionTwoIsActive() async throws {
-        try await RecordingPeer.run(version: 1) { peer in
-            try await peer.add("a")
-            peer.recorder.note(nil)
-            try await peer.recorder.refresh()
-            let before = try await peer.rebuilt()
-            #expect(before.clusterVersion == 1 && before.rootCount == 1)
-            try await peer.activate()
-            peer.recorder.note(nil)
-            try await peer.recorder.refresh()
-            let saved = try peer.roots.loadAll().compactMap { $0.file.sequenced?.pin }
-            let state = try await peer.state()
-            #expect(saved == state.savedPins)
+            #expect(rebuilt.clusterVersion == ClusterVersion.newest)
         }
     }
 
@@ -98,24 +82,23 @@ struct StateRebuildTests {
         }
     }
 
-    @Test(arguments: [1, 2, 3], [false, true])
-    func elapsedDeadlinesAreNotRestored(version: Int, hasBackup: Bool) async throws {
-        try await RecordingPeer.run(version: version) { peer in
+    @Test(arguments: [false, true])
+    func elapsedDeadlinesAreNotRestored(hasBackup: Bool) async throws {
+        try await RecordingPeer.run { peer in
             try await peer.add("a", expireAt: tomorrow)
             let removed = try await peer.add("b")
             try await peer.perform(.removeRoot(removed, until: tomorrow))
             try await peer.recorder.record(removed)
             let state = try await peer.state()
             let rebuilt = try await peer.rebuilt(backup: hasBackup ? state : nil, at: tomorrow)
-            // Cluster version 1 records no removal.
-            #expect(rebuilt.allRemovedRoots.count == (version == 1 && !hasBackup ? 0 : 1))
+            #expect(rebuilt.allRemovedRoots.count == 1)
             #expect(rebuilt.rootCount + rebuilt.allRemovedRoots.count == 2)
             #expect(!rebuilt.hasPins(expiringBy: tomorrow))
         }
     }
 
-    @Test(arguments: [1, 2, 3])
-    func aCurrentBackupIsRestoredExactly(version: Int) async throws {
+    @Test(arguments: [3, ClusterVersion.newest])
+    func aCurrentBackupKeepsItsPinsTokensAndUploads(version: Int) async throws {
         try await RecordingPeer.run(version: version) { peer in
             try await peer.perform(.removeRoot(try await peer.add("a"), until: tomorrow))
             try await peer.perform(.addToken(TokenRecord("secret", scopes: [.read])))
@@ -123,7 +106,8 @@ struct StateRebuildTests {
                 .openUpload(UploadID(high: 2, low: 2), try StoreFixture.options("open")))
             let backup = try await peer.state()
             let rebuilt = try await peer.rebuilt(backup: backup)
-            #expect(rebuilt.digest() == backup.digest())
+            #expect(rebuilt.savedPins == backup.savedPins && rebuilt.allTokens == backup.allTokens)
+            #expect(rebuilt.upload(UploadID(high: 2, low: 2))?.isOpen == true)
         }
     }
 

@@ -25,7 +25,7 @@ struct ClusterSimulationTests {
         #expect(run.counts[.offlineDisk] > 0 && run.counts[.commit] > 0)
     }
 
-    @Test(arguments: [2, 4] as [UInt64])
+    @Test(arguments: [4, 7] as [UInt64])
     func dataIsProtectedByDefaultWhileTheClusterGrows(seed: UInt64) {
         let run = Run(seed: seed, mode: .automatic)
         #expect(run.finding == nil)

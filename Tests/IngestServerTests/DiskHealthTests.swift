@@ -54,7 +54,7 @@ struct DiskHealthTests {
         }
         let issue = try #require(report.issues.first)
         #expect(report.health == "degraded" && report.issues.map(\.code) == ["disk_failed"])
-        #expect(issue.message.hasPrefix("disk /mnt/d1 of peer p1 "))
+        #expect(issue.message.hasPrefix("disk /mnt/d1 of server p1 "))
         #expect(issue.peers == [healthy.members[1].peer.description])
         #expect(issue.disks == [.init(id: "\(healthy.attachedDisks[4].peer)", path: "/mnt/d1")])
         #expect(issue.remedy.contains("disks drain p1:/mnt/d1") == (kind != .starting))
@@ -163,7 +163,8 @@ struct DiskHealthTests {
             for index in [0, 1, 3, 4, 5] { $0.attachedDisks[index].copiesByteCount = 950 }
         }
         let messages = report.issues.map(\.message).sorted()
-        #expect(messages.count == 2 && messages[0].hasPrefix("disks /mnt/d0, /mnt/d1 of peer p0 "))
+        #expect(
+            messages.count == 2 && messages[0].hasPrefix("disks /mnt/d0, /mnt/d1 of server p0 "))
         #expect(messages.last?.hasPrefix("server p1 ") == true)
     }
 
@@ -182,10 +183,9 @@ struct DiskHealthTests {
         #expect(report.issues.first?.disks?.count == count)
     }
 
-    @Test(arguments: [(true, "add space to p0"), (false, "complete the upgrade")])
+    @Test(arguments: [(true, "add space to p0"), (false, "correct peer.host")])
     func aDrainThatWouldWeakenDataSaysWhatItWaitsFor(lacksSpace: Bool, remedy: String) throws {
         let report = assess {
-            $0.clusterVersion = 8
             $0.attachedDisks[0].isDraining = true
             var stall = DrainStall(
                 peer: $0.attachedDisks[0].peer, cause: .weaker, shardCount: 2, roots: [:])

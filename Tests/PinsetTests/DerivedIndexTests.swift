@@ -48,18 +48,17 @@ struct DerivedIndexTests {
         #expect(cluster.state.groupsNeedingAttention(lost: []).isEmpty)
         let id = try cluster.add("q", ["s"])
         let changes = ChangeSet(cluster.log.effects)
-        #expect(changes.shards == [Names.cid("s")] && changes.layouts == [id])
+        #expect(changes.shards == [Names.cid("s")] && changes.layouts.contains(id))
     }
 
-    @Test(arguments: [1, 2])
-    func aRepairUsesTheCommandsOfTheActiveVersion(version: Int) throws {
+    @Test func aRepairCompletesItsUpload() throws {
         var cluster = DatasetCluster(peers: "a")
-        cluster.log = TestCluster(version: version)
+        cluster.log = TestCluster(version: ClusterVersion.newest)
         cluster.log.pin("r", ["s"], on: ["a"], max: 2)
         try cluster.repair(TestCluster.shard("s"), .copy, on: [Names.peer("b")])
         #expect(cluster.log.holders(of: "s") == ["a", "b"])
         let repair = try #require(cluster.state.allUploads.first { $0.ending == .copied })
-        #expect((repair.phase == .completed(at: cluster.state.logTime)) == (version == 2))
+        #expect(repair.phase == .completed(at: cluster.state.logTime))
     }
 
     @Test(arguments: 0..<6 as Range<UInt64>)

@@ -8,12 +8,12 @@ struct JointCommitTests {
     private func prepare(in cluster: inout DatasetCluster, base: UploadID? = nil) throws
         -> [RootCommit]
     {
-        let first = try cluster.open(base: base)
+        let first = try cluster.open(base: base, named: "")
         try cluster.fill(first, ["s", "t"], reusing: base == nil ? [] : ["old"])
         let commit = try cluster.makeCommit(first, as: "first", hasExtraBlocks: true)
         var commits = [RootCommit(upload: first, commit: commit)]
         for (root, shard) in [("second", "s"), ("third", "t")] {
-            let id = try cluster.open(base: first)
+            let id = try cluster.open(base: first, named: root == "second" ? "dataset" : "")
             try cluster.fill(id, [], reusing: [shard])
             commits.append(RootCommit(upload: id, commit: try cluster.makeCommit(id, as: root)))
         }
@@ -30,7 +30,8 @@ struct JointCommitTests {
         try cluster.check()
         for item in commits { #expect(cluster.state.root(item.commit.root)?.upload == item.upload) }
         #expect(cluster.state.openUploadCount == 0)
-        #expect(Set(cluster.state.shards.keys) == Set(["s", "t", "old"].map(Names.cid)))
+        // The replaced layout stays until the new one has been read.
+        #expect(cluster.stores(["s", "t", "old", "unused"]))
     }
 
     @Test(arguments: 0..<3)

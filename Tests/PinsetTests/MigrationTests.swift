@@ -32,13 +32,9 @@ struct MigrationTests {
         let end = cluster.later
         cluster.run(.removeRoot(Names.cid("r"), until: end))
         cluster.add("r", as: "live", by: .bob)
-        let removed = cluster.state.removedPins.map {
-            "\($0.name) \(String(describing: $0.expireAt))"
-        }
         try migrate()
-        #expect(
-            cluster.state.removedPins.map { "\($0.name) \(String(describing: $0.expireAt))" }
-                == removed)
+        #expect(cluster.state.removedPins.map(\.name) == ["car"])
+        #expect(cluster.state.removedPins.map(\.expireAt) == [end])
         cluster.run(.restoreRoot(Names.cid("r")))
         cluster.run(.expirePins(at: end))
         #expect(try cluster.claim("car").root == Names.cid("r"))
@@ -78,7 +74,7 @@ struct MigrationTests {
     @Test(arguments: 0..<8 as Range<UInt64>)
     func anyStateOfVersion1MigratesAndKeepsWorking(seed: UInt64) {
         var commands = RandomCommands(seed: seed)
-        var cluster = TestCluster()
+        var cluster = TestCluster(state: PinsetState())
         cluster.join(["a", "b", "c", "d"], capacity: 2000)
         for step in 0..<300 {
             if step == 200 {

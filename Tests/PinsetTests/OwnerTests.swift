@@ -16,7 +16,7 @@ struct OwnerTests {
         cluster.run(.removeToken(digest: first.digest))
         #expect(cluster.state.quota(ofOwner: first.id) == 100)
         let second = addToken("second", name: "lab")
-        #expect(second.owner == first.id && cluster.state.quota(ofOwner: first.id) == nil)
+        #expect(second.owner == first.id && cluster.state.quota(ofOwner: first.id) == 100)
         for text in ["lab", first.id, second.id] {
             #expect(cluster.state.ownerIDs(matching: text) == [first.id])
         }

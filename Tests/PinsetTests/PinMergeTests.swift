@@ -103,6 +103,7 @@ struct PinMergeTests {
         for root in ["A", "B", "A"] { cluster.add(TestAdd(root: root, name: "data")) }
         cluster.add(TestAdd(root: "B", caller: .bob, name: "data"))
         cluster.add(TestAdd(root: "C", caller: .bob, name: "data"))
+        cluster.run(.activateVersion(ClusterVersion.newest, members: cluster.state.sortedPeers))
         let state = cluster.state
         let owned = state.versions(named: "data", owner: "alice").map(\.root)
         #expect(owned == [Names.cid("A"), Names.cid("B")])

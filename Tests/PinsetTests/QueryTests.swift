@@ -126,7 +126,8 @@ struct QueryTests {
                 == [dag, Names.cid("root1"), nil, Names.cid("s"), Names.cid("t")])
         #expect(pins.map(\.maxDepth) == [0, 0, 1, 1, 1])
         #expect(pins.map(\.shardByteCount) == [0, 0, 80, 80, 80])
-        #expect(pins.map(\.allocations.count) == [0, 0, 2, 2, 2])
+        // The second upload has stored "s" again, on a third peer.
+        #expect(pins.map(\.allocations.count) == [0, 0, 3, 2, 2])
         #expect(pins.map(\.replicationFactorMin) == [2, -1, 2, 2, 2])
         #expect(
             PinType.allCases.map(\.rawValue) == ["pin", "meta-pin", "clusterdag-pin", "shard-pin"])
@@ -287,7 +288,7 @@ struct QueryTests {
     @Test func holdingsNameEveryCopyOfAPeer() {
         let state = cluster().state
         let held = state.members.flatMap { state.holdings(of: $0.peer).copies }
-        #expect(held.count == 2 * 3 + 1)
+        #expect(held.count == 2 * 3 + 2)
         #expect(state.holdings(of: Names.peer("stranger")) == Holdings(copies: [], drops: []))
     }
 }

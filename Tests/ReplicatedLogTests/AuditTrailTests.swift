@@ -18,15 +18,6 @@ struct AuditTrailTests {
         try await driver.auditEntries(AuditQuery()).entries.map(\.action)
     }
 
-    @Test func olderClusterVersionsLogNoActor() async throws {
-        try await LogHarness().life { driver in
-            _ = try await actor.perform { try await driver.append(Sample.join(1)) }
-            let archived = try await driver.store.archivedEntries(after: .beforeFirst, limit: 1)
-            #expect(try archived.first?.commandBytes == Sample.join(1).encoded)
-            #expect(try await actions(driver) == [])
-        }
-    }
-
     @Test func aRepeatedOrRefusedCommandAddsNoEntry() async throws {
         try await LogHarness(.simulated).life { driver in
             try await activate(driver)

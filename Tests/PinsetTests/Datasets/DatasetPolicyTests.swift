@@ -61,7 +61,7 @@ struct DatasetPolicyTests {
 
         var options = try cluster.options()
         var intent: AddIntent? = DatasetCluster.intent(isExplicit: false)
-        try cluster.mergeWrites(cluster.writes, into: "merged")
+        try cluster.mergeWrites(cluster.writes, into: "merged", policy: cluster.writes[0].policy)
         DatasetPolicy(deferredBy: cluster.writes)?.specify(
             in: &options, intent: &intent, members: [])
         #expect(options.policy.replicationMax == 1 && intent?.setsRedundancy == true)

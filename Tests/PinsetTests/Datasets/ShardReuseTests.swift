@@ -117,7 +117,7 @@ struct ShardReuseTests {
         var cluster = DatasetCluster(peers: "a")
         let first = try cluster.add("v1", ["old"])
         let second = try cluster.add("v2", ["t"], base: first, reusing: ["old"], live: 110_000)
-        try cluster.run(.removeRoot(Names.cid("v1"), until: .zero))
+        try cluster.run(.removeRoot(Names.cid("v1"), until: cluster.log.later))
         let one = try cluster.rewrite(first, into: ["new"], reusing: [])
         let two = try cluster.rewrite(second, into: [], reusing: ["t", "new"])
         try cluster.index(two.upload, in: "index")

@@ -21,7 +21,7 @@ struct DiskPlacementTests {
         #expect(cluster.state.roots(unreadableWithout: a).isEmpty)
         #expect(cluster.state.roots(unreadableWithout: a, offline: [b]) == [Names.cid("r")])
         let decision = try cluster.record("s").decision
-        #expect(decision.rulesVersion == AllocationRules.sharingHosts)
+        #expect(decision.rulesVersion == AllocationRules.sharingHostsByTolerance)
     }
 
     @Test func theFailureDomainHostKeepsOneFragmentPerServer() throws {

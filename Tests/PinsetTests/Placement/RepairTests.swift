@@ -451,26 +451,19 @@ struct RepairUploadTests {
         #expect(cluster.seal("s", on: "b") == .sealed(holders: ["a", "b"], surplus: []))
     }
 
-    @Test func aCopyIsSurplusWhenAllHoldersAreUp() {
+    /// The new file has just been verified and the others have not, so repair chooses the surplus.
+    @Test func aCopyIsAddedEvenIfAllHoldersAreUp() {
         var cluster = cluster()
         cluster.reserve("s", on: "c")
-        #expect(cluster.seal("s", on: "c") == .sealed(holders: ["a", "b"], surplus: ["c"]))
+        #expect(cluster.seal("s", on: "c") == .sealed(holders: ["a", "b", "c"], surplus: []))
     }
 
-    @Test func aCopyIsSurplusWhenItsHolderComesBackBeforeItIsSealed() {
-        var cluster = cluster()
-        cluster.goDown("b")
-        cluster.reserve("s", on: "c")
-        cluster.run(.setPeerStatus(Names.peer("b"), .up))
-        #expect(cluster.seal("s", on: "c") == .sealed(holders: ["a", "b"], surplus: ["c"]))
-    }
-
-    @Test func aSurplusCopyIsToBeDeleted() {
-        var cluster = cluster()
+    @Test func beforeVersion3ACopyIsSurplusIfAllHoldersAreUp() {
+        var cluster = TestCluster(version: 2)
+        cluster.pin("root", ["s"], on: ["a", "b"])
         cluster.repair("s", on: "c")
-        let holdings = cluster.state.holdings(of: Names.peer("c"))
-        #expect(holdings.copies == [])
-        #expect(holdings.drops.map(\.shard) == [Names.cid("s")])
+        #expect(cluster.holders(of: "s") == ["a", "b"])
+        #expect(cluster.state.holdings(of: Names.peer("c")).drops.map(\.shard) == [Names.cid("s")])
     }
 
     @Test func theNewCopyStaysWhenItsUploadIsAborted() {
@@ -485,12 +478,6 @@ struct RepairUploadTests {
         cluster.goDown("b")
         cluster.repair("s", on: "c")
         #expect(cluster.state.roots(ofShard: Names.cid("s")) == [Names.cid("root")])
-    }
-
-    @Test func theOldCopiesStayWhenAnUploadWithASurplusCopyIsAborted() {
-        var cluster = cluster()
-        cluster.repair("s", on: "c")
-        #expect(cluster.holders(of: "s") == ["a", "b"])
     }
 
     @Test func theShardKeepsItsFactorsWhenItsUploadIsAborted() {

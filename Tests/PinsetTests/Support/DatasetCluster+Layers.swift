@@ -25,11 +25,11 @@ extension DatasetCluster {
 
     mutating func open(
         for purpose: UploadPurpose = .content, base: UploadID? = nil, sources: [UploadID],
-        draft: String? = nil, commitsDraft: Bool = false
+        draft: String? = nil, commitsDraft: Bool = false, policy: AllocationPolicy? = nil
     ) throws -> UploadID {
         let id = Names.upload("upload \(log.nextIndex)")
         var options = TestCluster.options("dataset")
-        options.policy = try AllocationPolicy()
+        options.policy = try policy ?? AllocationPolicy()
         options.metadata = PinMetadata([PinMetadata.ownerKey: "alice"])
         (options.purpose, options.base, options.sources) = (purpose, base, sources)
         options.request = ClaimRequest()
@@ -79,8 +79,10 @@ extension DatasetCluster {
         try run(.catalog(.writeDraft(prepareWrite(shard, absorbing: absorbing), after: nil)))
     }
 
-    mutating func mergeWrites(_ sources: [DraftWrite], into shard: String) throws {
-        let id = try open(for: .compaction, sources: sources.map(\.id))
+    mutating func mergeWrites(
+        _ sources: [DraftWrite], into shard: String, policy: AllocationPolicy? = nil
+    ) throws {
+        let id = try open(for: .compaction, sources: sources.map(\.id), policy: policy)
         try fill(id, [shard])
         let commit = DraftCommit(
             upload: id, run: Names.cid("run \(shard)"), shardCount: 1, changeCount: 1, byteCount: 1)

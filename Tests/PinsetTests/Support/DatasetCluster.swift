@@ -7,7 +7,7 @@ import Testing
 /// A version 2 cluster whose shards are large enough to be erasure-coded. Every command passes
 /// through its wire encoding.
 struct DatasetCluster {
-    var log = TestCluster()
+    var log = TestCluster(state: PinsetState())
     private var rows: [[UInt8]: StateRow] = [:]
 
     var state: PinsetState { log.state }
@@ -72,10 +72,10 @@ struct DatasetCluster {
 
     mutating func open(
         _ redundancy: Redundancy = .replicas(min: 1, max: 1), for purpose: UploadPurpose = .content,
-        base: UploadID? = nil, allowed: [PeerID] = []
+        base: UploadID? = nil, allowed: [PeerID] = [], named name: String = "dataset"
     ) throws -> UploadID {
         let id = Names.upload("upload \(log.nextIndex)")
-        var options = TestCluster.options("dataset")
+        var options = TestCluster.options(name)
         options.policy = try AllocationPolicy(redundancy, userAllocations: allowed)
         options.metadata = PinMetadata([PinMetadata.ownerKey: "alice"])
         options.purpose = purpose

@@ -29,7 +29,7 @@ struct TestAdd {
 extension TestCluster {
     /// Peers a, b and c.
     init(version: Int) {
-        self.init()
+        self.init(state: PinsetState())
         join(["a", "b", "c"], capacity: 1_000_000)
         if version > 1 { run(.activateVersion(version, members: state.sortedPeers)) }
     }

@@ -12,7 +12,13 @@ struct TestCluster {
     var clockLead: UInt64 = 0
     private(set) var effects: [Effect] = []
 
-    init(state: PinsetState = PinsetState()) {
+    /// An empty cluster with the newest rules.
+    init() {
+        self.init(state: PinsetState())
+        run(.activateVersion(ClusterVersion.newest, members: []))
+    }
+
+    init(state: PinsetState) {
         self.state = state
         nextIndex = state.appliedIndex.rawValue + 1
     }
