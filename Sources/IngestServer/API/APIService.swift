@@ -73,7 +73,7 @@ package final class APIService: Sendable {
             try await peer.makeReadable()
         }
         let editor = ClaimEditor(
-            driver: driver, clock: peer.clock,
+            driver: driver, clock: peer.clock, versions: peer.versions,
             recorder: peer.reconciler.recorder, facts: peer.reconciler.facts, owners: owners,
             names: maker.names,
             attributes: maker.editor.drafts.reader.attributes, undoLimit: settings.undoLimit,

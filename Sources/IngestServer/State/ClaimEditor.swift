@@ -19,6 +19,7 @@ struct ClaimEditor: Sendable {
 
     let driver: any ReplicatedState
     let clock: ClusterClock
+    let versions: VersionGate
     let recorder: RootRecorder
     let facts: FactRecorder
     let owners: Owners
@@ -170,6 +171,9 @@ struct ClaimEditor: Sendable {
         charging charges: @Sendable (PinsetState) -> [String: Charge]
     ) async throws {
         try await checkIsWritable()
+        for command in commands {
+            try await versions.require(version: command.requiredVersion, for: "this change")
+        }
         try await owners.withinQuotas(requestedBy: caller, adding: charges) {
             for command in commands { try await names.perform(command, with: driver) }
         }
