@@ -99,11 +99,9 @@ def _authorities(lines: list[str]) -> ssl.SSLContext:
 
 
 def _lines(content: bytes) -> list[str]:
-    """The lines that are not blank. Without a byte order mark, a zero byte in the first character means UTF-16."""
-    if content.startswith(codecs.BOM_UTF16_LE) or content[1:2] == b'\0':
-        text = content.decode('utf-16-le')
-    elif content.startswith((codecs.BOM_UTF16_BE, b'\0')):
-        text = content.decode('utf-16-be')
-    else:
-        text = content.decode(errors='replace')
+    """The lines that are not blank."""
+    is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    text = content.decode('utf-16') if is_utf16 else content.decode(errors='replace')
+    if '\0' in text:
+        raise ValueError('it contains a NUL byte; save the file as UTF-8 text')
     return [line for line in map(trimmed, re.split('[\r\n]', text)) if line]
