@@ -319,7 +319,7 @@ def what_the_client_lists_is_what_the_service_says(bench):
         told = client.run('shards', 'why', shard)[0]
         expect('chosen for replica 1' in told and 'draining' not in told, 'it says: %s', told)
         told = client.health()
-        expect('no eligible peer for %d shards' % (len(table) + 1) in told, 'it says: %s', told)
+        expect('no eligible server for %d shards' % (len(table) + 1) in told, 'it says: %s', told)
         client.run('peers', 'undrain', own)
         found = json.loads(client.run('verify', '--enc', 'json', root)[0])
         wanted = {'root': root, 'ok': True, 'damaged': [], 'missing': [], 'blocks': sum(row['blocks'] for row in table),

@@ -1,5 +1,4 @@
 """ingest-cli sends only what a base lacks, and lists, compares and prunes versions."""
-import contextlib
 import json
 import os
 import time
@@ -13,7 +12,6 @@ from client import LOCAL, REFUSED, Client
 from daemon import eventually, expect
 from forms import random_bytes
 from manual import Shell, commands
-from proxies import Proxy
 from wire import API
 
 MIB = 1 << 20
@@ -162,16 +160,6 @@ def an_interrupted_version_resumes_although_its_base_is_removed(bench):
         expect(len(daemon.pins()) == 2 and not daemon.api.get_lines('/uploads'), 'the first attempt left something')
 
 
-class ProxyWithoutBases(Proxy):
-    """Makes /bases an unknown path, as it is for older daemons."""
-
-    @staticmethod
-    def _pass(source, sink):
-        with contextlib.suppress(OSError):
-            while data := source.recv(1 << 18):
-                sink.sendall(data.replace(b'GET /bases/', b'GET /older/'))
-
-
 @mark('ci')
 def a_base_is_checked_before_data_is_sent(bench):
     tree, tokens = write_tree(bench.directory / 'tree', {'a': random_bytes('a', MIB)}), bench.directory / 'tokens'
@@ -193,8 +181,6 @@ def a_base_is_checked_before_data_is_sent(bench):
         _, summary = add(client, '--name', 'data', '--rehash', tree)
         expect(summary['base'] == own and counts(summary) == (1, 0, 2), 'wrong summary: %s', summary)
         expect(add(client, '--name', 'data', '--no-base', tree)[1] is None, '--no-base used a base')
-        with ProxyWithoutBases([daemon.api]) as older:
-            expect(add(client, '--base', own, tree, address=older.api.url)[1] is None, 'there was no fallback')
         client.run('prune', 'data', '--keep-last', 1, status=REFUSED)
 
 

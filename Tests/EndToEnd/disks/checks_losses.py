@@ -169,7 +169,7 @@ def a_recovery_without_any_disk_lowers_no_redundancy(bench):
         daemon.expect_disks()
         expect_in_time(lambda: issues(daemon) or None)
         status = cli(bench, daemon, 'status', 'kept')
-        expect('2 disk failures' in status, 'the version has lost redundancy:\n%s', status)
+        expect('survives 2 disks' in status, 'the version has lost redundancy:\n%s', status)
 
 
 @mark('ci')
@@ -192,7 +192,7 @@ def a_restore_keeps_the_default_redundancy_that_the_disks_have(bench):
         daemon.start().expect_disks()
         daemon.add(dataset('after', MIB), name='after')
         status = cli(bench, daemon, 'status', 'after')
-        expect('2 disk failures' in status, 'a new dataset has the default of the backup:\n%s', status)
+        expect('survives 2 disks' in status, 'a new dataset has the default of the backup:\n%s', status)
 
 
 @expects_errors(DISK_FAULTS)

@@ -63,7 +63,7 @@ def a_missing_disk_is_named(bench):
         first.unmount()
         daemon.expect_disks('failed', [missing])
         report = client.health()
-        expect(f'disk {first.path} of peer server' in report and 'is missing' in report, 'the report is %s', report)
+        expect(f'disk {first.path} of server server' in report and 'is missing' in report, 'the report is %s', report)
         expect('failed (missing)' in client.run('disks', 'ls')[0], 'the table does not show the fault')
         series = f'ingestd_disk_failed{{disk="{missing}",path="{first.path}"}} 1'
         expect(series in client.run('health', 'metrics')[0], 'there is no series %s', series)

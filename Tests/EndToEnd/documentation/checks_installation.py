@@ -127,7 +127,7 @@ def the_installation_page_works_as_written(bench):
         output = first.run(operator + examples(PAGE, 'Check the cluster')[0])
         expect('nothing is wrong' in output and len(re.findall(r'/mnt/d\d+ .*\bup\b', output)) == 36, '%s', output)
         output = first.run(operator + ''.join(examples(PAGE, 'Import the first dataset')))
-        expect('survives: 4 disk failures, 1 host failure' in output and 'samples.csv' in output, '%s', output)
+        expect('survives 1 server or 4 disks' in output and 'samples.csv' in output, '%s', output)
         first.run(operator + 'ingest-cli verify lab-raw --token-file ml.token')
         for token, reason in ('ml', 'can only read'), ('operator', 'cluster.unique-names'):
             output = first.run(operator + f'! ingest-cli put /etc/hosts lab-raw/ --token-file {token}.token')

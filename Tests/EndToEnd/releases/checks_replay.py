@@ -88,13 +88,12 @@ def an_older_state_is_not_served_until_no_older_daemon_is_live(bench):
         first, *others = cluster.peers
         switch(first, bench.options.daemon)
         first.spawn()
-        first.wait_until_listening(ready=False)
         eventually(lambda: 'waits for other servers' in first.log_text, 'the daemon does not say why it waits')
-        for path in '/catalog', '/ipfs/data/first/0':
-            expect(first.api.get(path).status == 503, 'the daemon serves %s at cluster version 5', path)
         expect_newest_version(others[0], 5)
+        expect(first.api is None, 'the daemon serves cluster version 5')
         for peer in others:
             switch(peer, bench.options.daemon)
+        first.wait_until_listening()
         cluster.start()
         expect_newest_version(first)
         unapplied_logs.expect_complete(cluster, manifest)

@@ -75,6 +75,10 @@ def a_released_cluster_with_single_replicas_is_upgraded_and_survives_a_server(be
         expect_server_may_fail(bench, cluster, roots, ONE_SERVER)
 
 
+def find_larger_disks(daemon, byte_count):
+    return [disk for disk in daemon.api.get_lines('/disks') if disk['capacity_bytes'] > byte_count] or None
+
+
 def find_other_shortfall(client, byte_count):
     report = client.health((DONE, PARTIAL))
     match = re.search(r'about ([\d.]+) MiB of capacity is missing', report)
@@ -89,7 +93,13 @@ def an_upgraded_cluster_that_lacks_space_accepts_writes_and_says_so(bench):
     manifest = unpack(f'{RELEASE}-defaults', cluster.directory)
     for peer in cluster.peers:
         peer.arguments += ['--capacity', str(int(manifest['used_bytes'] / 9 / 0.7))]
+    # Every disk must report its smaller capacity before the activation lets data grow.
+    cluster.peers[-1].environment[HOLD_BACK] = str(RELEASES[RELEASE])
     with cluster:
+        expect_disks_up(cluster)
+        expect_in_time(lambda: find_larger_disks(cluster.peers[0], manifest['used_bytes']))
+        del cluster.peers[-1].environment[HOLD_BACK]
+        cluster.peers[-1].restart()
         daemon, holdings = cluster.peers[0], holdings_of(cluster)
         client = Client(bench, daemon.api)
         expect_newest_version(daemon)
