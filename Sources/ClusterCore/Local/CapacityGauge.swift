@@ -15,6 +15,10 @@ package struct CapacityGauge: Sendable {
     private let etcd: EtcdSpace?
     /// The same for all gauges of a daemon.
     private(set) var fileSystems = SharedFileSystems()
+    /// Tests replace it by a model of a file system.
+    var loadFileSystem: @Sendable (String) throws(IOError) -> FileSystemSpace = {
+        path throws(IOError) in try FileSystem.loadSpace(path)
+    }
 
     /// - Parameters:
     ///   - limitByteCount: What the operator allows; `nil` for all there is.
@@ -36,6 +40,7 @@ package struct CapacityGauge: Sendable {
             dataDirectory: path, limitByteCount: limitByteCount,
             headroomByteCount: headroomByteCount, etcd: nil)
         gauge.fileSystems = fileSystems
+        gauge.loadFileSystem = loadFileSystem
         return gauge
     }
 
@@ -46,13 +51,17 @@ package struct CapacityGauge: Sendable {
             etcd: etcd)
     }
 
+    func sharesFileSystem(withDiskAt path: String) -> Bool {
+        fileSystems.isShared(between: dataDirectory, and: path)
+    }
+
     /// Free bytes that are never lent.
     private var keptByteCount: Int { max(headroomByteCount, Self.ownByteCount) }
 
     /// Free bytes that are kept out of what could be lent: none where the limit leaves as many anyway.
     func loadHeadroom() throws(IOError) -> Int {
         guard let limitByteCount else { return keptByteCount }
-        let space = try FileSystem.loadSpace(dataDirectory)
+        let space = try loadFileSystem(dataDirectory)
         return space.totalByteCount - limitByteCount < keptByteCount ? keptByteCount : 0
     }
 
@@ -95,7 +104,7 @@ package struct CapacityGauge: Sendable {
     func loadSpace() throws(IOError) -> Space {
         // In this order: what it takes in between counts twice rather than not at all.
         let missing = try etcd?.missingByteCount() ?? 0
-        let space = try FileSystem.loadSpace(dataDirectory)
+        let space = try loadFileSystem(dataDirectory)
         let holderCount = fileSystems.holderCount(at: dataDirectory)
         return Space(
             freeByteCount: space.freeByteCount - missing,

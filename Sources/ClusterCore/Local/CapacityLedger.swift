@@ -145,21 +145,11 @@ package final class CapacityLedger: Sendable {
 
     func measuredCapacity() async throws -> Int { try await measure().byteCount }
 
-    /// - Returns: Also by how much the capacity may be too low, because a file that has arrived and is
-    ///   not sealed yet takes both its reservation and free space. On a shared file system, each
-    ///   holder sees its share of the others' files too.
-    private func measure() async throws -> (byteCount: Int, uncertainByteCount: Int) {
+    private func measure() async throws -> CapacityMeasurement {
         let (room, written) = try await measuredRoom()
-        let reservedOnDaemon = try await driver.read(.applied) { [id] state in
-            state.withDisks([state.owner(of: id)]).reduce(0) {
-                $0 + (state.peer($1)?.reservedByteCount ?? 0)
-            }
-        }
         return try await workers.run { [self] in
             let space = try capacity.loadSpace()
-            let byteCount = try capacity.capacityByteCount(
-                in: space, beside: room,
-                taking: spool.waitingByteCount(beside: written) + missingLogByteCount())
+            let ownByteCount = try spool.waitingByteCount(beside: written) + missingLogByteCount()
             // Otherwise that was the file system below the mount point.
             try reconciler.watch.check()
             if reconciler.isDisk {
@@ -171,8 +161,8 @@ package final class CapacityLedger: Sendable {
                 spoolByteCount: max(0, space.spoolByteCount(beside: room) + spooled),
                 freeInodeCount: space.freeInodeCount)
             lastLimits.withLock { $0 = limits }
-            let shared = space.holderCount > 1 ? reservedOnDaemon / space.holderCount : 0
-            return (byteCount, max(shared, room.reservedByteCount - room.writtenByteCount))
+            return CapacityMeasurement(
+                gauge: capacity, space: space, room: room, ownByteCount: ownByteCount)
         }
     }
 
@@ -276,16 +266,16 @@ package final class CapacityLedger: Sendable {
         }
     }
 
-    private func reportCapacityOnce() async throws {
-        let (measured, uncertain) = try await measure()
-        let record = try await driver.read { [id] in $0.peer(id) }
-        let known = record?.capacityByteCount ?? 0
-        guard record?.storesShards != false, CapacityGauge.isNoticeable(from: known, to: measured)
-        else { return }
-        // Such a dip would refuse uploads that fit. If the space is really gone, the peer's own covers it.
-        let dip = min(uncertain, CapacityGauge.ownByteCount / 2)
-        guard measured > known || measured + dip < known else { return }
-        try await driver.perform(.setCapacity(id, byteCount: measured))
-        if record?.freeByteCount != 0 { try await warnIfFull() }
+    func reportCapacityOnce() async throws {
+        let measurement = try await measure()
+        // Read after the file system, so that these records cover every file that it had.
+        let holders = try await driver.read { [id] in $0.holders(of: $0.owner(of: id)) }
+        guard let record = holders.first(where: { $0.peer == id }) else { return }
+        let byteCount = measurement.byteCountToReport(for: record, among: holders)
+        guard CapacityGauge.isNoticeable(from: record.capacityByteCount, to: byteCount) else {
+            return
+        }
+        try await driver.perform(.setCapacity(id, byteCount: byteCount))
+        if record.freeByteCount != 0 { try await warnIfFull() }
     }
 }

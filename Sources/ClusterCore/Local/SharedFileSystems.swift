@@ -8,6 +8,11 @@ final class SharedFileSystems: Sendable {
     /// - Parameter source: `nil` for a holder that has gone offline.
     func record(_ source: SpaceSource?, at path: String) { sources.withLock { $0[path] = source } }
 
+    /// Whether the holders at two paths measure the same free space.
+    func isShared(between path: String, and other: String) -> Bool {
+        sources.withLock { $0[path] != nil && $0[path] == $0[other] }
+    }
+
     /// The number of holders that divide the free space at a path among them.
     func holderCount(at path: String) -> Int {
         sources.withLock { $0[path]?.holderCount(among: $0.values) ?? 1 }
