@@ -33,9 +33,9 @@ extension S3Call {
                 return response
             }
             if request.operation == .headObject {
-                for (name, value) in try await store.digestHeaders(of: object, in: view) {
-                    response[name] = value
-                }
+                let digests =
+                    usesDigests ? try await store.digestHeaders(of: object, in: view) : [:]
+                for (name, value) in digests { response[name] = value }
                 response.body = ResponseBody(contentLength: range.count) {
                     try await $0.finish(nil)
                 }
@@ -85,6 +85,10 @@ extension S3Call {
     func object() async throws -> StoredObject {
         try await store.read(bucket()) { try await $0.object(at: request.key) }
     }
+
+    /// Whether the client is rclone, or may be s3cmd, which sends no user agent. Other clients
+    /// ignore the digests, which take a read of the whole file.
+    private var usesDigests: Bool { head["user-agent"]?.hasPrefix("rclone/") ?? true }
 
     /// A long download from the draft holds its file, which may be overwritten meanwhile.
     private func body(ofFile cid: CID, in view: BucketView, range: Range<Int>) async throws

@@ -250,6 +250,17 @@ struct VersionAttributeTests {
             }
         }
     }
+
+    @Test(arguments: [
+        ("rclone/v1.60.1", true), ("Boto3/1.35.0 Python/3.11", false), ("aws-cli/2.9.19", false),
+    ])
+    func headObjectComputesAnMD5OnlyForClientsThatUseIt(agent: String, usesMD5: Bool) async throws {
+        try await InProcessAPI.run { api in
+            try await api.addTree(["added": "abc"], "name=data")
+            let reply = try await api.signed("HEAD /data/added", headers: ["user-agent": agent])
+            #expect((reply.header("x-amz-meta-md5chksum") != nil) == usesMD5)
+        }
+    }
 }
 
 extension InProcessAPI {
