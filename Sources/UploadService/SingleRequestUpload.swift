@@ -163,14 +163,20 @@ package final class SingleRequestUpload {
         async throws -> UploadSession?
     {
         let parameters = request.parameters
-        guard parameters.target != nil, !request.needsRecord, parameters.format == .unixfs,
-            parameters.base == nil, Payload.fitsInMemory(request.expectedByteCount)
+        guard let target = parameters.target, parameters.format == .unixfs, parameters.base == nil,
+            Payload.fitsInMemory(request.expectedByteCount)
         else { return nil }
+        if request.needsRecord {
+            guard target.draft != nil, try await maker.editor.recordsKeysInBatches() else {
+                return nil
+            }
+        }
         var (options, token) = try await maker.admit(parameters, author: request.author)
         options.expectedByteCount = request.expectedByteCount
         let session = maker.makeSession(
             id, options, parameters, token: token, base: nil, isResumable: false,
             buffers: true, log: request.log)
+        if request.needsRecord { session.edit?.terms.keyedUpload = id }
         session.report = request.report
         return session
     }

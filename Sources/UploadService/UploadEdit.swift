@@ -15,7 +15,7 @@ struct UploadEdit {
     let path: DatasetPath
     private(set) var destination: EditDestination
     private let condition: EntryCondition?
-    private(set) var terms = PutTerms()
+    var terms = PutTerms()
 
     /// - Parameter plan: Of the upload that has the payload.
     init(_ target: UploadTarget, allowsBase: Bool, plan: CommitMachine.Plan, editor: DatasetEditor)

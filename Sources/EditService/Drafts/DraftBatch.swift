@@ -125,6 +125,7 @@ final class DraftBatch {
             changeCount: run.changeCount, byteCount: run.fileByteCount,
             absorbed: absorbed, intent: destination.intent)
         commit.extendsDraft = given != nil
+        commit.keyed = check.keyed
         let sealed = try await layer.seal(
             root: run.root, attempting: machine.completion(of: commit))
         if layer.writer.isCompleted {

@@ -3,6 +3,7 @@ import DatasetEditing
 import Multiformats
 import PeerRuntime
 import Pinset
+import ShardPlanner
 import ShardReading
 
 /// Checks the requests of one batch against their draft, as often as the draft changes.
@@ -37,6 +38,9 @@ final class DraftCheck {
     /// The numbers of the requests that have passed and have changes.
     var accepted: [Int] { results.indices.filter { changeCount(ofRequest: $0) > 0 } }
     var changeCount: Int { results.indices.reduce(0) { $0 + changeCount(ofRequest: $1) } }
+
+    /// Those of the accepted requests that have a key.
+    var keyed: [KeyedRequest] { accepted.compactMap { requests[$0].keyed } }
 
     private var linksFiles: Bool { !DraftAddress.isTable(address.name) }
 
@@ -90,6 +94,8 @@ final class DraftCheck {
     private func check(_ request: DraftRequest, in snapshot: inout DraftSnapshot) async throws
         -> DraftWriteResult
     {
+        // First, because the write of an earlier attempt can make the conditions fail.
+        if let id = request.keyed?.upload { try await checkUnused(id) }
         if let identity = request.conditions.draftIdentity, identity != snapshot.draft?.identity {
             throw DatasetEditError.draftEnded(dataset: address.dataset, draft: address.name)
         }
@@ -118,6 +124,12 @@ final class DraftCheck {
             stream = checked
             return checked.result
         }
+    }
+
+    private func checkUnused(_ id: UploadID) async throws {
+        let isTaken = try await reader.peer.driver.read(.applied) { $0.isTaken(id) }
+        guard isTaken || keyed.contains(where: { $0.upload == id }) else { return }
+        throw CommandRefused(refusal: .uploadExists(id))
     }
 
     private func encodeStagedChanges(of snapshot: DraftSnapshot) async throws -> (

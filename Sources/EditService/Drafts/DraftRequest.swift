@@ -53,6 +53,8 @@ package struct DraftRequest: Sendable {
     package var condition: Condition?
     /// Those of the client, which are checked likewise.
     var conditions = EditConditions()
+    /// Is recorded with the write. The request fails with `uploadExists` if its ID is taken.
+    var keyed: KeyedRequest?
 
     package init(_ changes: Changes, payload: Payload = .none) {
         self.changes = changes

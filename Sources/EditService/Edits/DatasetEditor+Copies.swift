@@ -68,9 +68,9 @@ extension DatasetEditor {
                 try await layout(toBorrow: source)
             } fill: {
                 try await fill($0, from: source)
-            } write: { payload in
+            } write: { payload, keyed in
                 let view = try await view(of: source)
-                return try await writeToDraft(payload, in: destination, mode) {
+                return try await writeToDraft(payload, as: keyed, in: destination, mode) {
                     view?.flatten(source.path, to: path, time: $0)
                         ?? tree.flatten(source.entry, at: path, time: $0)
                 }

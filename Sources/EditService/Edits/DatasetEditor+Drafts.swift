@@ -15,9 +15,14 @@ extension DatasetEditor {
 
     private static var now: Int64 { Int64(LogTime.wallClock().millisecondsSinceEpoch) }
 
+    /// Whether a request with a key needs no upload of its own to write to a draft.
+    package func recordsKeysInBatches() async throws -> Bool {
+        try await peer.driver.read(.committed) { $0.clusterVersion >= KeyedRequest.requiredVersion }
+    }
+
     /// - Parameter flatten: Returns the changes with the given time, the same on every call.
     func writeToDraft(
-        _ payload: Payload, in destination: EditDestination, _ mode: Mode,
+        _ payload: Payload, as keyed: KeyedRequest?, in destination: EditDestination, _ mode: Mode,
         flatten: @escaping @Sendable (Int64) -> any ChangeSource
     ) async throws -> EditOutcome {
         let time = Self.now
@@ -29,7 +34,8 @@ extension DatasetEditor {
         let changes: DraftRequest.Changes =
             first.count <= Self.listedChangeLimit
             ? .list(first) : .stream { flatten(time) }
-        return try await write(DraftRequest(changes, payload: payload), to: destination, mode)
+        return try await write(
+            DraftRequest(changes, payload: payload), as: keyed, to: destination, mode)
     }
 
     func removeInDraft(_ paths: [EditPath], in destination: EditDestination, _ mode: Mode)
@@ -39,8 +45,9 @@ extension DatasetEditor {
         return try await withDraftPayload(of: .emptyInline, in: destination, mode) {
             []
         } fill: { _ in
-        } write: {
-            try await write(DraftRequest(.list(changes), payload: $0), to: destination, mode)
+        } write: { payload, keyed in
+            try await write(
+                DraftRequest(.list(changes), payload: payload), as: keyed, to: destination, mode)
         }
     }
 
@@ -94,24 +101,24 @@ extension DatasetEditor {
         }
     }
 
-    /// Runs a write with a new payload. The payload's upload records the result of a request with
-    /// a key, even if it has no block.
+    /// Runs a write with a new payload.
     ///
     /// - Parameter sources: The layouts and writes that `fill` takes blocks from.
     func withDraftPayload(
         of root: CID, in destination: EditDestination, _ mode: Mode,
         holding sources: () async throws -> [UploadID],
         fill: (LayerBuilder) async throws -> Void,
-        write: (Payload) async throws -> EditOutcome
+        write: (Payload, KeyedRequest?) async throws -> EditOutcome
     ) async throws -> EditOutcome {
-        guard !mode.isDryRun else { return try await write(.none) }
+        guard !mode.isDryRun else { return try await write(.none, nil) }
         let id = try await nextUpload(for: mode)
         if let earlier = try await earlierOutcome(of: id) { return earlier }
         let layer = payloadLayer(id, holding: try await sources(), in: destination)
         return try await layer.ending {
-            if mode.key != nil { try await layer.open() }
+            let keyed = mode.key == nil ? nil : KeyedRequest(upload: id, root: root)
+            if keyed != nil, try await !recordsKeysInBatches() { try await layer.open() }
             try await fill(layer)
-            return try await write(layer.payload(root: root))
+            return try await write(layer.payload(root: root), keyed)
         }
     }
 
@@ -146,7 +153,7 @@ extension DatasetEditor {
             view = makeView(held)
             try await Self.take(
                 filesOf: view.flatten(from, to: to, time: time), from: held, to: layer)
-        } write: { payload in
+        } write: { payload, keyed in
             guard try await view.entry(at: from) != nil else { throw EditError.missingPath(from) }
             let moved = try await view.digest(of: from)
             var request = DraftRequest(
@@ -161,7 +168,7 @@ extension DatasetEditor {
                 guard try await snapshot.view.digest(of: from) != moved else { return }
                 throw DatasetEditError.sourceChanged(from)
             }
-            return try await write(request, to: destination, mode)
+            return try await write(request, as: keyed, to: destination, mode)
         }
     }
 
@@ -185,6 +192,29 @@ extension DatasetEditor {
         let parents = Set(paths.compactMap(\.parent)).filter { !$0.isRoot }
         return parents.map { PathChange($0, .directory(nil), time: time) }
             + paths.map { PathChange($0, .remove, time: time) }
+    }
+
+    /// A payload that is an upload has the ID of `keyed`, and records the result itself.
+    private func write(
+        _ request: DraftRequest, as keyed: KeyedRequest?, to destination: EditDestination,
+        _ mode: Mode
+    ) async throws -> EditOutcome {
+        var request = request
+        if request.payload.upload == nil { request.keyed = keyed }
+        do {
+            return try await write(request, to: destination, mode)
+        } catch let refused as CommandRefused {
+            guard let keyed, refused.refusal == .uploadExists(keyed.upload) else { throw refused }
+            // A concurrent repetition of the request was faster.
+            let earlier = try await peer.driver.read { state -> EditDocument? in
+                guard case .committed(keyed.root, _) = state.upload(keyed.upload)?.phase else {
+                    return nil
+                }
+                return state.editDocument(of: keyed.upload)
+            }
+            guard let earlier else { throw refused }
+            return EditOutcome(document: earlier)
+        }
     }
 
     private func write(_ request: DraftRequest, to destination: EditDestination, _ mode: Mode)

@@ -69,10 +69,11 @@ package final class DatasetEditor: Sendable {
         let edit = TreeEdit(
             operation: .put(entry, at: path), payload: payload, reusedByteCount: reusedByteCount,
             omittedLayers: layers.map(\.id), terms: terms)
+        let keyed = terms.keyedUpload.map { KeyedRequest(upload: $0, root: root) }
         var outcome =
             destination.draft == nil
             ? try await apply(edit, to: destination, .apply)
-            : try await writeToDraft(payload, in: destination, .apply) { [entry] in
+            : try await writeToDraft(payload, as: keyed, in: destination, .apply) { [entry] in
                 tree.flatten(entry, at: path, time: $0)
             }
         outcome.document.entry = root.description

@@ -10,6 +10,8 @@ package struct PutTerms: Sendable {
     package var addsOnly = false
     /// The result must not depend on stored copies of the payload's blocks.
     package var keepsAllBlocks = false
+    /// The ID under which the state remembers a write to a draft, if the request has a key.
+    package var keyedUpload: UploadID?
 
     package init() {}
 }

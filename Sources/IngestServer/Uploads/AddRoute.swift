@@ -53,14 +53,28 @@ struct AddRoute: Sendable {
         let declared = try DeclaredContent(headers: headers)
         var form = try form(of: call, parameters, followsKubo: dialect == .kubo)
         form.isVerified = !declared.isEmpty
-        var keyed: UploadID?
         // Kubo's route can commit several roots.
-        if dialect == .cluster, let key = try IdempotencyKey(call.request)?.addKey(for: call) {
-            let id = try await maker.editor.nextUpload(for: .applyOnce(key))
-            if let earlier = try await earlierResponse(of: id, parameters, call) { return earlier }
-            (keyed, form.needsRecord) = (id, true)
+        guard dialect == .cluster, let key = try IdempotencyKey(call.request)?.addKey(for: call)
+        else { return try await add(form, declared, of: call, as: nil, dialect) }
+        let id = try await maker.editor.nextUpload(for: .applyOnce(key))
+        if let earlier = try await earlierResponse(of: id, parameters, call) { return earlier }
+        form.needsRecord = true
+        do {
+            return try await add(form, declared, of: call, as: id, dialect)
+        } catch  where Problem(error).status.kind == .clientError {
+            // An earlier attempt that has succeeded meanwhile can be the reason for the refusal.
+            guard let earlier = try await earlierResponse(of: id, parameters, call) else {
+                throw error
+            }
+            return earlier
         }
-        if call.hasAddPath { try await refuseVersion(named: parameters.pin.name, by: call) }
+    }
+
+    private func add(
+        _ form: SingleRequestUpload.Request, _ declared: DeclaredContent, of call: APICall,
+        as keyed: UploadID?, _ dialect: AnswerDialect
+    ) async throws -> Response {
+        if call.hasAddPath { try await refuseVersion(named: form.parameters.pin.name, by: call) }
         let (id, slot) = try await admit(call, as: keyed)
         let admitted = Admitted(call: call, form: form, declared: declared, id: id, slot: slot)
         var response =

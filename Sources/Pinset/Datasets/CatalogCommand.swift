@@ -73,6 +73,8 @@ package enum CatalogCommand: Equatable, Sendable {
         switch self {
         case .requiring(_, let inner): max(10, inner.requiredVersion)
         case .adaptRedundancy: 10
+        case .writeDraft(let commit, _) where !commit.keyed.isEmpty: KeyedRequest.requiredVersion
+        case .sealLastShard(let seal): max(4, seal.sequel.completion?.command.requiredVersion ?? 4)
         case .claimRoot(_, let options, _) where options.needsVersion10: 10
         case .claimVersion(_, let options, _, _) where options.needsVersion10: 10
         case .openAndReserve(_, let options, _) where options.needsVersion10: 10
@@ -85,7 +87,7 @@ package enum CatalogCommand: Equatable, Sendable {
         case .rotateToken(_, let successor, _) where !successor.readDatasets.isEmpty: 9
         case .redate, .mergeAttributes, .importing(.throttled): 6
         case .changeDataset(_, let change) where change.compresses != nil: 4
-        case .sealLastShard, .claimVersion, .setAttributes, .amendAttributes: 4
+        case .claimVersion, .setAttributes, .amendAttributes: 4
         case .importing: 4
         case .takeIn: 5
         case .lockClaims: 4

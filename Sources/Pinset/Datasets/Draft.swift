@@ -89,6 +89,23 @@ package struct DraftPosition: Hashable, Sendable {
     }
 }
 
+/// A request with an idempotency key whose blocks are in the upload of its batch. The state
+/// remembers it as a committed upload without shards (RFC 0031).
+package struct KeyedRequest: Equatable, Sendable {
+    /// The first cluster version whose writes can list such requests.
+    package static let requiredVersion = 10
+
+    /// Derived from the key.
+    package var upload: UploadID
+    /// Of the request's content.
+    package var root: CID
+
+    package init(upload: UploadID, root: CID) {
+        self.upload = upload
+        self.root = root
+    }
+}
+
 /// Turns a sealed upload into a write.
 package struct DraftCommit: Equatable, Sendable {
     package var upload: UploadID
@@ -102,6 +119,8 @@ package struct DraftCommit: Equatable, Sendable {
     package var intent: AddIntent?
     /// The write is refused if it would create the draft.
     package var extendsDraft = false
+    /// The write is refused if one of their IDs is taken.
+    package var keyed: [KeyedRequest] = []
 
     package init(
         upload: UploadID, run: CID, shardCount: Int, changeCount: Int, byteCount: Int,

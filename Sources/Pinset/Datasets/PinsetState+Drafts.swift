@@ -67,6 +67,7 @@ extension PinsetState {
         guard position ?? current == current, current.sequence > 0 || !commit.extendsDraft else {
             throw .catalog(.draftChanged)
         }
+        try checkUnused(commit.keyed)
         var dataset = datasetToWrite(named: options.name, owner: options.owner)
         let id = DraftID(dataset: dataset.id, name: name)
         var draft =
@@ -101,6 +102,7 @@ extension PinsetState {
         complete(commit.sealedUploads, into: (write.id, stack(of: write, in: id))) { [logTime] in
             .committed(root: $0.root, at: logTime)
         }
+        for request in commit.keyed { record(request, writtenWith: upload.options) }
         save(draft)
         noteWrite(to: dataset.id, storedWith: options.policy, isVersion: false)
     }
@@ -221,6 +223,25 @@ extension PinsetState {
         else { return nil }
         // A successor with the same name begins with a later write.
         return identity <= end.rawValue ? identity : nil
+    }
+
+    /// The writer checks its requests again after this refusal, and finds the repeated one.
+    private func checkUnused(_ keyed: [KeyedRequest]) throws(Refusal) {
+        guard Set(keyed.map(\.upload)).count == keyed.count else {
+            throw .badArgument("a write lists each keyed request once")
+        }
+        guard !keyed.contains(where: { isTaken($0.upload) }) else { throw .catalog(.draftChanged) }
+    }
+
+    private mutating func record(_ request: KeyedRequest, writtenWith batch: UploadOptions) {
+        var options = batch
+        options.sources = []
+        options.expectedByteCount = nil
+        // The record of a batch is forgotten much earlier than that of a client's upload.
+        options.request?.isBatch = false
+        uploads[request.upload] = UploadRecord(
+            id: request.upload, options: options, openedAt: logTime, openedIndex: appliedIndex)
+        end(request.upload, .committed(root: request.root, at: logTime))
     }
 
     private func planWrite(_ commit: DraftCommit, of upload: UploadRecord) throws(Refusal)

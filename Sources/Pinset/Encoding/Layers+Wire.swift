@@ -152,6 +152,22 @@ extension DraftPosition: WireValue {
     }
 }
 
+extension KeyedRequest: WireValue {
+    var wire: CBOR {
+        var fields = FieldWriter()
+        fields.put("upload", upload)
+        fields.put("root", root)
+        return fields.wire
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var fields = try FieldReader(wire, "keyed request")
+        upload = try fields.take("upload")
+        root = try fields.take("root")
+        try fields.finish()
+    }
+}
+
 extension DraftCommit: WireValue {
     var wire: CBOR {
         var fields = FieldWriter()
@@ -163,6 +179,7 @@ extension DraftCommit: WireValue {
         fields.put("absorbed", nonEmpty: absorbed)
         fields.put("intent", optional: intent)
         fields.put("extends", flag: extendsDraft)
+        fields.put("keyed", nonEmpty: keyed)
         return fields.wire
     }
 
@@ -176,6 +193,7 @@ extension DraftCommit: WireValue {
         absorbed = try fields.takeOptional("absorbed") ?? []
         intent = try fields.takeOptional("intent")
         extendsDraft = try fields.takeOptional("extends") ?? false
+        keyed = try fields.takeOptional("keyed") ?? []
         try fields.finish()
     }
 }

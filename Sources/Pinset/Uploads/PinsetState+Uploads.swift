@@ -10,7 +10,7 @@ extension PinsetState {
     private static let internalUploadMemory: UInt64 = 30_000
 
     mutating func openUpload(_ id: UploadID, _ options: UploadOptions) throws(Refusal) -> Outcome {
-        guard uploads[id] == nil, !isInUse(id) else { throw .uploadExists(id) }
+        guard !isTaken(id) else { throw .uploadExists(id) }
         try checkMember(options.coordinator)
         // Indexes and compaction inherit a pin's allocations, which may name a removed peer.
         if !rules.hasClaims || options.purpose == .content {
@@ -33,6 +33,9 @@ extension PinsetState {
         insertUpload(id, owned)
         return .done
     }
+
+    /// Whether a new upload cannot have this ID.
+    package func isTaken(_ id: UploadID) -> Bool { uploads[id] != nil || isInUse(id) }
 
     mutating func insertUpload(_ id: UploadID, _ options: UploadOptions) {
         var upload = UploadRecord(

@@ -24,8 +24,8 @@ SERIES_SECONDS = 1.5
 # Each peer copies its audit entries and other facts at most this often, however many writes there are.
 FACT_SECONDS = 5
 # (commands, syncs on all three peers), without those of etcd and of checkpoints.
-REPLICA_BUDGETS = {'upload': (4, 11), 'edit': (4, 7), 'keyed': (4, 10), 'put': (1, 6), 'part': (1, 10)}
-CODED_BUDGETS = {'upload': (6, 18), 'edit': (6, 10), 'keyed': (4, 10), 'put': (1, 6), 'part': (1, 13)}
+REPLICA_BUDGETS = {'upload': (4, 11), 'edit': (4, 7), 'keyed': (1, 6), 'put': (1, 6), 'part': (1, 10)}
+CODED_BUDGETS = {'upload': (6, 18), 'edit': (6, 10), 'keyed': (1, 6), 'put': (1, 6), 'part': (1, 13)}
 # For three servers of four disks and 8+4. Each file that a holder stores has one signed receipt.
 REFERENCE_BUDGETS = {
     'put': {'commands': 1, 'syncs': 20, 'files': 25, 'directories': 0, 'spools': 0, 'requests': 4, 'receipts': 5},

@@ -6,6 +6,7 @@ import Testing
 
 struct FinalSealTests {
     private static let spare = SpareUpload(id: Names.upload("spare"), byteCount: 200_000)
+    private static let keyed = KeyedRequest(upload: Names.upload("key"), root: Names.cid("file"))
 
     @Test func oneCommandSealsWritesAndOpensTheNextUpload() throws {
         var cluster = DatasetCluster(peers: "ab")
@@ -81,6 +82,37 @@ struct FinalSealTests {
         }
     }
 
+    @Test func aKeyedRequestIsRecordedOnceAsAnUploadOfItsClient() throws {
+        var cluster = DatasetCluster(peers: "ab")
+        let first = try cluster.openBatch()
+        let seal = try cluster.finalSeal("a", of: first, .init(completion: Self.keyedWrite(first)))
+        #expect(try Command(decoding: seal.encoded) == seal)
+        try cluster.run(seal)
+        try cluster.check()
+        let record = try #require(cluster.state.upload(Self.keyed.upload))
+        #expect(record.ending == .committed && record.options.owner == "alice")
+        let second = try cluster.openBatch()
+        try cluster.run(
+            cluster.finalSeal("b", of: second, .init(completion: Self.keyedWrite(second))))
+        #expect(throws: Refusal.catalog(.draftChanged)) {
+            try cluster.run(Self.keyedWrite(second).command)
+        }
+        #expect(cluster.writes.count == 1)
+        try cluster.check()
+    }
+
+    @Test func version9RefusesKeyedRequests() throws {
+        var cluster = DatasetCluster(peers: "ab", version: 9)
+        let id = try cluster.openBatch()
+        let write = Self.keyedWrite(id)
+        let seal = try cluster.finalSeal("a", of: id, .init(completion: write))
+        for command in [seal, write.command] {
+            #expect(throws: Refusal.badArgument("the command requires cluster version 10")) {
+                try cluster.run(command)
+            }
+        }
+    }
+
     @Test func aSmallCodedWriteNeedsNoIndex() throws {
         var cluster = DatasetCluster(peers: "abc")
         let id = try cluster.openBatch("2+1")
@@ -88,6 +120,13 @@ struct FinalSealTests {
         try cluster.run(Self.write(id).command)
         #expect(try cluster.record("a").codings.count == 1)
         #expect(cluster.state.unindexedLayoutCount == 0)
+    }
+
+    private static func keyedWrite(_ id: UploadID) -> FinalSeal.Completion {
+        var commit = DraftCommit(
+            upload: id, run: Names.cid("run"), shardCount: 1, changeCount: 1, byteCount: 1)
+        commit.keyed = [keyed]
+        return .write(commit, after: nil)
     }
 
     private static func write(_ id: UploadID, after position: DraftPosition? = nil)
