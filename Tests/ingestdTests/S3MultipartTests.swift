@@ -1,7 +1,11 @@
 import Foundation
 import IngestAPI
+import PeerRuntime
+import Pinset
 import S3Protocol
 import Testing
+
+@testable import ingestd
 
 struct S3MultipartTests {
     private static let part = 5 << 20
@@ -19,7 +23,7 @@ struct S3MultipartTests {
             "profile=unixfs-v0-2015", "profile=unixfs-v1-2025&max-file-links=3", "trickle=true",
             "chunker=buzhash",
         ],
-        [[part, 2_000_000], [part + 1, 10]])
+        [[part, 2_000_000], [part + 1, 10], [300_000], [0]])
     func aCompletedUploadHasTheCIDOfAnAdd(options: String, sizes: [Int]) async throws {
         try await InProcessAPI.run { api in
             let parts = sizes.enumerated().map { Self.text($1, seed: $0) }
@@ -57,6 +61,27 @@ struct S3MultipartTests {
             #expect(copy.body.elementsEqual(content.utf8))
             let uploaded = try await api.signed("PUT /data/uploaded", content)
             #expect(copy.header("x-amz-meta-cid") == uploaded.header("x-amz-meta-cid"))
+        }
+    }
+
+    @Test func anUploadOfOneSmallPartTakesOneCommandForEachWriteAndItsDiscard() async throws {
+        try await InProcessAPI.run { api in
+            try await api.signed("PUT /data")
+            var commandCounts: [UInt64] = []
+            // On a slow machine, a spare upload can expire between two writes.
+            for number in 0..<20 where commandCounts.last != 4 {
+                let before = api.daemon.peer.driver.position.applied.rawValue
+                let key = "/data/\(number)"
+                let id = try await api.signed("POST \(key)?uploads").values(of: "UploadId")[0]
+                let reply = try await api.signed("PUT \(key)?uploadId=\(id)&partNumber=1", key)
+                let etag = try #require(reply.header("etag"))
+                try await api.signed(
+                    "POST \(key)?uploadId=\(id)",
+                    "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber>"
+                        + "<ETag>\(etag)</ETag></Part></CompleteMultipartUpload>")
+                commandCounts.append(api.daemon.peer.driver.position.applied.rawValue - before)
+            }
+            #expect(commandCounts.last == 4, "\(commandCounts)")
         }
     }
 

@@ -1,6 +1,7 @@
 import DatasetEditing
 import EditService
 import Hummingbird
+import NIOCore
 import Pinset
 import S3Protocol
 import ShardPlanner
@@ -11,6 +12,24 @@ private struct SelectedParts: Sendable {
     let holders: [UploadID]
     /// Of the complete object.
     var attributes: ObjectAttributes
+
+    init(
+        _ completion: MultipartCompletion, of upload: MultipartUpload, in snapshot: DraftSnapshot
+    ) async throws {
+        let stored = try await MultipartUpload.parts(
+            in: snapshot, limit: S3Limits.partNumbers.count)
+        let byNumber = Dictionary(stored.map { ($0.number, $0) }) { first, _ in first }
+        let listed = completion.parts.map { byNumber[$0.number] }
+        parts = listed.compactMap(\.self)
+        holders = snapshot.draft?.writes.map(\.id) ?? []
+        attributes = upload.attributes
+        attributes.uploadID = upload.id
+        try completion.complete(
+            &attributes, checksum: upload.checksum,
+            stored: listed.map {
+                $0.map { (Int(clamping: $0.file.fileByteCount), $0.attributes) }
+            })
+    }
 
     var files: [TreeEntry] { parts.map(\.file) }
 
@@ -56,6 +75,13 @@ extension S3Call {
             if write.isDirectory {
                 let changes = write.changes(setting: nil, selected.attributes, time: now)
                 try await store.drafts.writer.write(DraftRequest(changes), to: importer.destination)
+            } else if sizes.count == 1, try importer.isSmall(sizes[0]) {
+                // A copy in memory needs no upload of its own, and joins a batch as a PUT does.
+                _ = try await importer.importFile(byteCount: sizes[0]) { sink in
+                    try await sink(readSinglePart(of: completion, in: target))
+                } changes: { file, _ in
+                    write.changes(setting: file, selected.attributes, time: now)
+                }
             } else {
                 _ = try await FileImporter.retryingLostHolders {
                     try await importer.concatenate(
@@ -75,21 +101,19 @@ extension S3Call {
     private func select(_ completion: MultipartCompletion, in target: DraftBucket) async throws
         -> SelectedParts
     {
+        try await readUpload(of: target) { try await SelectedParts(completion, of: $0, in: $1) }
+    }
+
+    /// Selects the part again, because it may have been replaced since.
+    private func readSinglePart(of completion: MultipartCompletion, in target: DraftBucket)
+        async throws -> ByteBuffer
+    {
         try await readUpload(of: target) { upload, snapshot in
-            let stored = try await MultipartUpload.parts(
-                in: snapshot, limit: S3Limits.partNumbers.count)
-            let byNumber = Dictionary(stored.map { ($0.number, $0) }) { first, _ in first }
-            let listed = completion.parts.map { byNumber[$0.number] }
-            var selected = SelectedParts(
-                parts: listed.compactMap(\.self),
-                holders: snapshot.draft?.writes.map(\.id) ?? [], attributes: upload.attributes)
-            selected.attributes.uploadID = upload.id
-            try completion.complete(
-                &selected.attributes, checksum: upload.checksum,
-                stored: listed.map {
-                    $0.map { (Int(clamping: $0.file.fileByteCount), $0.attributes) }
-                })
-            return selected
+            let file = try await SelectedParts(completion, of: upload, in: snapshot).files[0]
+            let source = FileSource(file: file, content: snapshot.content)
+            var bytes = ByteBuffer()
+            try await source.read(0..<source.byteCount) { bytes.writeImmutableBuffer($0) }
+            return bytes
         }
     }
 
