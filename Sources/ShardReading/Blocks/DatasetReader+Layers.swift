@@ -2,6 +2,7 @@ import Multiformats
 import NIOCore
 import Pinset
 import ShardPlanner
+import Synchronization
 
 extension BlockReader {
     /// Begins a read that finds blocks only in the given layers, which the caller keeps alive.
@@ -42,7 +43,7 @@ extension DatasetReader {
     /// Prefers a copy in a usable shard. A layer without a stored index also lists the foreign
     /// blocks in the shards that it borrowed, so this is no basis for deduplication.
     package func locate(_ cids: [CID]) async throws -> [IndexedBlock?] {
-        try await openForWalk(.checkedWalk).locate(cids)
+        try await openChecked().locate(cids)
     }
 
     /// The blocks that the read's index lists as leaves, which saves reading them.
@@ -67,17 +68,36 @@ extension DatasetReader {
         entering: (CID) throws -> Bool = { _ in true },
         visit: (IndexedBlock, _ bytes: ByteBuffer?) async throws -> Void
     ) async throws {
-        try await openForWalk(keepsLocations ? .checkedWalk : .walk).walk(
+        let index = keepsLocations ? try await openChecked() : try await openUnchecked()
+        try await index.walk(
             root, shards: reader.shards, skipsUnlisted: skipsUnlisted, unreadable: unreadable,
             entering: entering,
             visit: visit)
     }
 
-    private func openForWalk(_ use: IndexUse) async throws -> IndexHandle {
-        try await reader.environment.driver.read { [reader, root, explicitLayers] state in
-            let pin = state.root(root, seenBy: reader.restrictedToken)
-            let layers = explicitLayers?(state) ?? pin.map { state.indexedLayers(of: $0.upload) }
-            return reader.indexes.openForWalk(root, layers: layers ?? [], for: use, in: state)
+    private func openUnchecked() async throws -> IndexHandle {
+        try await reader.environment.driver.read { [self] state in
+            reader.indexes.openForWalk(root, layers: layers(in: state), in: state)
         }
+    }
+
+    /// A caller that locates many batches downloads each index only once. The handle is new, so
+    /// that it chooses among the copies of a block by the current state.
+    private func openChecked() async throws -> IndexHandle {
+        try await reader.environment.driver.read { [self] state in
+            checkedIndexes.withLock { opened in
+                let indexes = layers(in: state).map { layer in
+                    opened[layer]
+                        ?? LayerIndex(layer, for: .checkedWalk, in: state, catalog: reader.indexes)
+                }
+                opened = Dictionary(indexes.map { ($0.layer, $0) }) { first, _ in first }
+                return IndexHandle(root: root, layers: indexes).avoidingUnusableShards(in: state)
+            }
+        }
+    }
+
+    private func layers(in state: PinsetState) -> [IndexedLayer] {
+        let pin = state.root(root, seenBy: reader.restrictedToken)
+        return explicitLayers?(state) ?? pin.map { state.indexedLayers(of: $0.upload) } ?? []
     }
 }

@@ -28,6 +28,9 @@ package final class DatasetReader: Sendable {
     let leases: ReadLeases
     /// Set if the read uses nothing but these layers.
     let explicitLayers: (@Sendable (PinsetState) -> [IndexedLayer])?
+    /// The indexes that `locate` and checked walks have opened, with their downloaded copies.
+    /// A lock, because any task may look blocks up.
+    let checkedIndexes = Mutex<[IndexedLayer: LayerIndex]>([:])
     private let source: PeerID?
     /// Updated by concurrent read-ahead.
     private let state: Mutex<Hints>

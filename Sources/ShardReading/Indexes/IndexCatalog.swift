@@ -15,6 +15,9 @@ package final class IndexCatalog: Sendable {
     let pages: IndexPageCache
     let small = SmallIndexCache()
     let found = SharedCache<CID, FoundBlock>(capacity: MemoryBudget.current.scaled(4 << 20))
+    /// Counts for the tests that bound the cost of an operation.
+    let lookupCount = Atomic(0)
+    let downloadCount = Atomic(0)
     private let temporary = TemporaryIndexes()
     /// Separate, because building one of these waits for one of those.
     private let reachable = TemporaryIndexes()
@@ -47,13 +50,18 @@ package final class IndexCatalog: Sendable {
         }
         if let stored, !stored.isUnchecked {
             do {
-                return try await stored.download(from: shards)
+                return try await download(stored)
             } catch {
                 try await report(error, of: stored)
             }
         }
         return try await IndexDerivation(IndexedLayer(id: layout, root: root), catalog: self)
             .complete()
+    }
+
+    func download(_ index: StoredIndex) async throws -> IndexReader {
+        downloadCount.add(1, ordering: .relaxed)
+        return try await index.download(from: shards)
     }
 
     /// A temporary index of exactly the blocks that a root reaches. The first call walks its DAG.
@@ -103,9 +111,7 @@ package final class IndexCatalog: Sendable {
     func openForWalk(
         _ root: CID, layers: [IndexedLayer], for use: IndexUse = .walk, in state: PinsetState
     ) -> IndexHandle {
-        let index = open(root, layers: layers, for: use, in: state)
-        for layer in layers { index.avoid(state.unusableShards(ofLayout: layer.id)) }
-        return index
+        open(root, layers: layers, for: use, in: state).avoidingUnusableShards(in: state)
     }
 
     /// Lookups that scan nothing but the small layers of a stack. `nil` if that leaves no index.

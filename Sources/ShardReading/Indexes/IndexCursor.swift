@@ -15,7 +15,8 @@ final class IndexCursor {
     let index: IndexHandle
     private let shards: ShardReader
     private let locatesLeaves: Bool
-    private var located = RecentValues<CID, IndexedBlock>(capacity: 3072)
+    /// Half of it holds the children that are looked up ahead, and those that are used meanwhile.
+    private var located = RecentValues<CID, IndexedBlock>(capacity: 12_288)
     /// Blocks that the index does not list, such as the list nodes of a cluster DAG.
     private var absent = RecentValues<CID, Bool>(capacity: 3072)
     private var nodes: [CID: ByteBuffer] = [:]
@@ -63,10 +64,14 @@ final class IndexCursor {
         if nodes.values.reduce(0, { $0 + $1.readableBytes }) > Self.nodeLimitByteCount {
             nodes = [:]
         }
-        let others = upcoming.compactMap { nodes[$0] == nil ? located.value(for: $0) : nil }
+        let others = upcoming.compactMap { located.value(for: $0) }
             .filter { !$0.isLeaf && $0.entry.hasNode == block.entry.hasNode }
-        let batch = Array(
-            ([block] + others).prefix(reaching: Self.nodeBatchByteCount) { $0.location.byteCount })
+        // Nodes that are loaded already count too. Otherwise each call would reach further ahead,
+        // and evict locations before the walk has used them.
+        let window = ([block] + others).prefix(reaching: Self.nodeBatchByteCount) {
+            $0.location.byteCount
+        }
+        let batch = window.filter { nodes[$0.location.cid] == nil }
         let outcomes: [ShardReader.Verified]
         if block.entry.hasNode {
             outcomes = try await index.nodes(batch).map { .success($0) }

@@ -64,6 +64,11 @@ package final class IndexHandle: Sendable {
         avoided.withLock { [shards = Array(shards)] in $0.formUnion(shards) }
     }
 
+    func avoidingUnusableShards(in state: PinsetState) -> IndexHandle {
+        for id in layerIDs { avoid(state.unusableShards(ofLayout: id)) }
+        return self
+    }
+
     func avoids(_ shard: CID) -> Bool { avoided.withLock { $0.contains(shard) } }
 
     /// - Parameter excluded: Shards whose copies are never returned.

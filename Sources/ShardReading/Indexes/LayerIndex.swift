@@ -131,6 +131,7 @@ final class LayerIndex: Sendable {
     func locate(_ cids: [CID], avoiding avoided: Set<CID>, excluding excluded: Set<CID>)
         async throws -> [IndexedBlock?]
     {
+        catalog.lookupCount.add(cids.count, ordering: .relaxed)
         if isWorthDownloading(adding: cids.count) { try await download() }
         return try await run(cids) { [id = layer.id] index, cid -> IndexedBlock? in
             var best: (block: IndexedBlock, rank: Int)?
@@ -209,7 +210,7 @@ final class LayerIndex: Sendable {
     func download() async throws {
         if let stored, local == nil {
             do {
-                let copy = DerivedIndex(reader: try await stored.download(from: catalog.shards))
+                let copy = DerivedIndex(reader: try await catalog.download(stored))
                 state.withLock { $0.local = copy }
             } catch {
                 try await catalog.report(error, of: stored)
