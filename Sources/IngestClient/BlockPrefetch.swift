@@ -3,6 +3,9 @@ import Importer
 import Multiformats
 
 /// Verified blocks one by one, with those that will be wanted soon already on their way.
+///
+/// It suits the content of files, where concurrent connections raise the rate. `TreeBatches` reads
+/// directories.
 package final class BlockPrefetch {
     /// Requests at once.
     package static let windowCount = 16
@@ -10,15 +13,17 @@ package final class BlockPrefetch {
     private static let heldLimit = 3 * windowCount
 
     private let requests: Lookahead<CID, [UInt8]>
+    private let directories: TreeBatches
     /// The pending requests, oldest first.
     private var order: [CID] = []
     /// The block of the last call, if that call threw.
     private var failed: CID?
 
-    package init(_ client: ServiceClient, in dataset: CID?, scope: ShardScope = .all) {
+    package init(_ client: ServiceClient, in dataset: CID, scope: ShardScope = .all) {
         requests = Lookahead {
             try await client.loadVerifiedBlock($0, in: dataset, scope: scope)
         }
+        directories = TreeBatches(DirectBlocks(client, in: [dataset]))
     }
 
     /// - Parameter soon: What will be wanted after it.
@@ -47,25 +52,10 @@ package final class BlockPrefetch {
         }
     }
 
-    /// Visits the entries of a directory in stored order.
-    ///
-    /// - Parameter rootBlock: The directory's own block, if the caller has it.
-    func forEachEntry(
-        of root: CID, rootBlock: [UInt8]? = nil, _ visit: (DirectoryEntry) throws -> Void
-    ) async throws {
-        var walk = DirectoryWalk(root: root)
-        while true {
-            switch try walk.next() {
-            case .needBlock(let cid):
-                let bytes =
-                    if cid == root, let rootBlock { rootBlock } else {
-                        try await block(cid, soon: walk.lookahead(Self.windowCount))
-                    }
-                try bytes.withUnsafeBytes { try walk.supply($0, for: cid) }
-            case .entry(let entry): try visit(entry)
-            case .done: return
-            }
-        }
+    /// Visits the entries of a directory in stored order, from the shards of any scope.
+    func forEachEntry(of directory: CID, _ visit: (DirectoryEntry) throws -> Void) async throws {
+        let first = try await block(directory, soon: [])
+        try await directories.forEachEntry(of: directory, block: first, visit)
     }
 }
 

@@ -256,11 +256,11 @@ package final class ServiceClient: Sendable {
     }
 
     func call(
-        _ request: HTTPClientRequest
+        _ request: HTTPClientRequest, byteCountLimit: Int = ServiceClient.answerByteCountLimit
     ) async throws -> (bytes: [UInt8], headers: HTTPHeaders) {
         let response = try await execute(request)
         do {
-            var body = try await response.body.collect(upTo: Self.answerByteCountLimit)
+            var body = try await response.body.collect(upTo: byteCountLimit)
             return (body.readBytes(length: body.readableBytes) ?? [], response.headers)
         } catch {
             throw translated(error)
@@ -303,5 +303,6 @@ extension HTTPClientRequest {
         [.GET, .HEAD, .OPTIONS].contains(method) || headers.contains(name: "Idempotency-Key")
             || headers.contains(name: "Upload-Offset")
             || url.hasPrefix("/bases/") || url.hasPrefix(APIPath.plans)
+            || url.hasPrefix(BlockList.path)
     }
 }

@@ -1,5 +1,6 @@
 import Foundation
 import Importer
+import IngestAPI
 import Multiformats
 import PosixIO
 import Synchronization
@@ -63,6 +64,7 @@ struct ConcurrentDownloadTests {
             init(_ store: MemoryBlocks) { self.store = store }
             func block(_ cid: CID) throws -> [UInt8] { try store.block(cid) }
             func prefix(of cid: CID) -> [UInt8]? { nil }
+            func parts(_ items: [BlockList.Item]) -> [BlockList.Part?] { store.parts(items) }
 
             func openArchive(_ cid: CID, _ extent: ArchiveExtent, byteCount: Int) async throws -> (
                 any SectionStream

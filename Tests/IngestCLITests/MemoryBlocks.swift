@@ -35,15 +35,17 @@ final class MemoryBlocks: BlockSink, BlockSupply, @unchecked Sendable {
     var blocks: [CID: [UInt8]] = [:]
     /// The connection breaks after so many blocks.
     var readLimit = Int.max
+    /// A response to a list ends after so many parts. With 0, every list is refused.
+    var partLimit = Int.max
     private let log = Mutex<(blocks: [CID], requestCount: Int)>(([], 0))
 
-    /// The blocks that were read, singly or in archives.
+    /// The blocks that were read, singly, in lists or in archives.
     var requests: [CID] {
         get { log.withLock(\.blocks) }
         set { log.withLock { $0 = (newValue, 0) } }
     }
 
-    /// The requests for blocks and archives since `requests` was set.
+    /// The requests for blocks, lists and archives since `requests` was set.
     var requestCount: Int { log.withLock(\.requestCount) }
 
     func put(_ cid: CID, _ block: BlockBytes) {
@@ -58,7 +60,18 @@ final class MemoryBlocks: BlockSink, BlockSupply, @unchecked Sendable {
     }
 
     func prefix(of cid: CID) -> [UInt8]? {
-        blocks[cid].map { Array($0.prefix(UnixFSNode.typePrefixByteCount)) }
+        blocks[cid].map { Array($0.prefix(BlockList.prefixByteCount)) }
+    }
+
+    func parts(_ items: [BlockList.Item]) -> [BlockList.Part?] {
+        log.withLock { $0.requestCount += 1 }
+        guard partLimit > 0 else { return items.map { _ in nil } }
+        return items.prefix(partLimit).map { item in
+            let part = blocks[item.cid]?.withUnsafeBytes { item.part(of: $0) }
+            if case .leaf = part { return part }
+            // Like the service, it leaves a block that it cannot read to a single request.
+            return (try? read(item.cid)).map(BlockList.Part.block)
+        }
     }
 
     func openArchive(_ cid: CID, _ extent: ArchiveExtent, byteCount: Int) throws -> (

@@ -11,13 +11,10 @@ struct TreeDiffTests {
 
     private func changes(_ old: CID, _ new: CID, _ store: MemoryBlocks) async throws -> [String] {
         var lines: [String] = []
-        let diff = TreeDiff(
-            load: { cid, _ in try store.block(cid) },
-            report: { change in
-                let sign = change.old == nil ? "+" : change.new == nil ? "-" : "M"
-                lines.append("\(sign)\(RawPath(names: change.path))")
-            })
-        try await diff.compare(old, new)
+        try await TreeDiff.compare(old, new, reading: TreeBatches(store)) { change in
+            let sign = change.old == nil ? "+" : change.new == nil ? "-" : "M"
+            lines.append("\(sign)\(RawPath(names: change.path))")
+        }
         return lines.sorted()
     }
 

@@ -1,5 +1,6 @@
 import Foundation
 import Importer
+import IngestAPI
 import Multiformats
 import PosixIO
 import Testing
@@ -20,6 +21,10 @@ struct TreeRestorerTests {
         }
 
         func prefix(of cid: CID) -> [UInt8]? { nil }
+
+        func parts(_ items: [BlockList.Item]) -> [BlockList.Part?] {
+            items.map { item in blocks[item.cid]?.withUnsafeBytes { item.part(of: $0) } }
+        }
 
         func openArchive(_ cid: CID, _ extent: ArchiveExtent, byteCount: Int) -> (
             any SectionStream

@@ -1,3 +1,5 @@
+import Importer
+import IngestAPI
 import Multiformats
 
 /// An entry of a recursive listing.
@@ -25,10 +27,27 @@ extension Download {
     package func listTree(
         name: [UInt8], recursive: Bool = true, _ visit: (TreeEntry) throws -> Void
     ) async throws {
-        guard item.node.isDirectory else { return try visit(Self.describe(item, at: [name])) }
+        guard item.node.isDirectory else { return try visit(TreeEntry(item, at: [name])) }
         let log = PathLog()
-        let traversal = TreeTraversal(streams: streams, selection: EntrySelection())
-        try await list(item, at: [], recursive: recursive, traversal, log)
+        func add(_ found: TreeEntry) throws {
+            var payload = [found.kind.rawValue]
+            payload.append(found.cid)
+            payload.appendNumber(UInt64(found.byteCount))
+            try log.add(found.path, payload)
+        }
+        let links = try DirectoryStep.links(of: item.cid, item.block)
+        try await TreeBatches(streams.supply).walk(
+            ListingStep.steps(for: links, in: [], isRecursive: recursive)
+        ) { step, error in
+            guard !recursive, case .entry(let entry, let directory, _, _) = step,
+                BlockFault(error) != nil || error is UnsupportedContent
+            else { throw error }
+            try add(
+                TreeEntry(
+                    path: directory + [entry.name], kind: .unknown, cid: entry.cid, byteCount: 0))
+        } visit: {
+            if case .found(let entry) = $0 { try add(entry) }
+        }
         try log.replay { path, cursor in
             guard let kind = TreeEntry.Kind(rawValue: try cursor.byte()) else {
                 throw ByteCursorError()
@@ -37,49 +56,81 @@ extension Download {
                 TreeEntry(path: path, kind: kind, cid: cursor.cid(), byteCount: cursor.count()))
         }
     }
+}
 
-    private func list(
-        _ directory: UnixFSItem, at path: [[UInt8]], recursive: Bool, _ traversal: TreeTraversal,
-        _ log: PathLog
-    ) async throws {
-        let visit = TreeTraversal.Visit(path: path, scope: .complete) { entry, _ in
-            let link = entry.link
-            let found: TreeEntry
-            if link.cid.codec != .dagPB {
-                found = TreeEntry(
-                    path: entry.path, kind: .file, cid: link.cid,
-                    byteCount: Int(clamping: link.tsize))
-            } else if link.tsize > 4096, let leaf = await streams.describeLeaf(link) {
-                found = TreeEntry(
-                    path: entry.path, kind: leaf.isSymlink ? .symlink : .file, cid: link.cid,
-                    byteCount: leaf.byteCount)
-            } else {
-                do {
-                    let item = try await traversal.item(link.cid, nil)
-                    if recursive, item.node.isDirectory {
-                        try await list(item, at: entry.path, recursive: true, traversal, log)
-                    }
-                    found = Self.describe(item, at: entry.path)
-                } catch
-                    where !recursive && (BlockFault(error) != nil || error is UnsupportedContent)
-                {
-                    found = TreeEntry(path: entry.path, kind: .unknown, cid: link.cid, byteCount: 0)
-                }
-            }
-            var payload = [found.kind.rawValue]
-            payload.append(found.cid)
-            payload.appendNumber(UInt64(found.byteCount))
-            try log.add(found.path, payload)
-        }
-        try await traversal.visit(directory, nil, visit)
-    }
-
-    private static func describe(_ item: UnixFSItem, at path: [[UInt8]]) -> TreeEntry {
+extension TreeEntry {
+    fileprivate init(_ item: UnixFSItem, at path: [[UInt8]]) {
         let node = item.node
-        let (kind, byteCount): (TreeEntry.Kind, Int) =
+        let (kind, byteCount): (Kind, Int) =
             node.isDirectory
             ? (.directory, 0)
             : node.type == .symlink ? (.symlink, node.payload.count) : (.file, node.fileByteCount)
-        return TreeEntry(path: path, kind: kind, cid: item.cid, byteCount: byteCount)
+        self.init(path: path, kind: kind, cid: item.cid, byteCount: byteCount)
+    }
+}
+
+/// Finds the types and sizes of the entries of a tree.
+private enum ListingStep: TreeStep {
+    /// A part of a sharded directory.
+    case shard(DirectoryStep, directory: [[UInt8]], isRecursive: Bool)
+    case entry(DirectoryEntry, directory: [[UInt8]], isRecursive: Bool, BlockList.LeafExtent)
+    case found(TreeEntry)
+
+    static func steps(for links: [DirectoryStep], in directory: [[UInt8]], isRecursive: Bool)
+        -> [ListingStep]
+    {
+        links.map { link -> ListingStep in
+            guard case .entry(let entry) = link else {
+                return .shard(link, directory: directory, isRecursive: isRecursive)
+            }
+            guard entry.cid.codec != .dagPB else {
+                return .entry(entry, directory: directory, isRecursive: isRecursive, .prefix)
+            }
+            return .found(
+                TreeEntry(
+                    path: directory + [entry.name], kind: .file, cid: entry.cid,
+                    byteCount: Int(clamping: entry.tsize)))
+        }
+    }
+
+    var needs: [BlockList.Item] {
+        switch self {
+        case .shard(let node, _, _): node.needs
+        case .entry(let entry, _, _, let extent):
+            [BlockList.Item(entry.cid, tsize: entry.tsize, ofLargeLeaf: extent)]
+        case .found: []
+        }
+    }
+
+    func children(_ parts: [BlockList.Part]) throws -> [ListingStep] {
+        switch self {
+        case .shard(let node, let directory, let isRecursive):
+            return Self.steps(
+                for: try node.children(parts), in: directory, isRecursive: isRecursive)
+        case .entry(let entry, let directory, let isRecursive, _):
+            return try Self.describe(entry, parts[0], in: directory, isRecursive: isRecursive)
+        case .found: return []
+        }
+    }
+
+    private static func describe(
+        _ entry: DirectoryEntry, _ part: BlockList.Part, in directory: [[UInt8]], isRecursive: Bool
+    ) throws -> [ListingStep] {
+        let path = directory + [entry.name]
+        switch part {
+        case .leaf(let prefix):
+            guard let leaf = UnixFSNode.describeLeaf(prefix: prefix) else {
+                return [.entry(entry, directory: directory, isRecursive: isRecursive, .complete)]
+            }
+            let kind: TreeEntry.Kind = leaf.isSymlink ? .symlink : .file
+            let found = TreeEntry(path: path, kind: kind, cid: entry.cid, byteCount: leaf.byteCount)
+            return [.found(found)]
+        case .block(let block):
+            let item = try UnixFSItem(entry.cid, block)
+            let found = ListingStep.found(TreeEntry(item, at: path))
+            guard isRecursive, item.node.isDirectory else { return [found] }
+            let links = try DirectoryStep.links(of: item.cid, block)
+            return [found] + steps(for: links, in: path, isRecursive: true)
+        }
     }
 }

@@ -137,7 +137,7 @@ struct TreeComparison: Sendable {
         guard entry.choice.takesFile else { return (try await traversal.directory(entry), false) }
         guard local.kind == .file else {
             guard link.cid.codec == .dagPB else { return (nil, false) }
-            let item = try await traversal.item(link.cid, nil)
+            let item = try await traversal.item(entry, nil)
             let isEqual = try await streams.isEqual(item, to: entry.name, local, in: parent)
             return (item, isEqual)
         }
@@ -145,6 +145,10 @@ struct TreeComparison: Sendable {
         if try await !streams.onDisk({ copy.file.exposeMappedWrites(local) }) { stamp = nil }
         if let item = try await copy.soleBlock(link) { return (item, true) }
         guard link.cid.codec == .dagPB else { return (nil, false) }
+        if let item = try await traversal.batchedItem(entry) {
+            let isEqual = try await copy.hasContent(of: item)
+            return (item, isEqual)
+        }
         if let leaf = await streams.describeLeaf(link),
             leaf.byteCount != local.byteCount
                 || UnixFSNode.isPlainLeaf(link.cid, tsize: link.tsize, byteCount: leaf.byteCount)

@@ -1,12 +1,7 @@
 import Multiformats
 
-/// Provides unverified blocks to concurrent tasks.
-protocol BlockSupply: Sendable {
-    func block(_ cid: CID) async throws -> [UInt8]
-
-    /// The first `UnixFSNode.typePrefixByteCount` bytes of a block; `nil` if they cannot be read.
-    func prefix(of cid: CID) async -> [UInt8]?
-
+/// Also provides archives.
+protocol BlockSupply: BlockListSupply {
     /// Opens the blocks below `cid`, beginning with its own, in depth-first order.
     ///
     /// - Parameter byteCount: The expected length.

@@ -90,4 +90,23 @@ package struct ContentPath {
             }
         }
     }
+
+    /// Reports the verified entries of a directory in stored order, or else the file itself.
+    ///
+    /// - Parameter visit: Receives a name, a CID and the cumulative size of the entry's blocks.
+    package func list(
+        _ client: ServiceClient, visit: ([UInt8], CID, UInt64) throws -> Void
+    ) async throws {
+        let terminal = try await terminal(client)
+        let block = try await client.loadVerifiedBlock(terminal, in: root)
+        let node = try block.withUnsafeBytes { try UnixFSNode(cid: terminal, block: $0) }
+        guard node.isDirectory else {
+            let byteCount = node.links.reduce(UInt64(block.count)) { $0 &+ $1.tsize }
+            return try visit(names.last ?? [], terminal, byteCount)
+        }
+        let batches = TreeBatches(DirectBlocks(client, in: [root]))
+        try await batches.forEachEntry(of: terminal, block: block) {
+            try visit($0.name, $0.cid, $0.tsize)
+        }
+    }
 }

@@ -54,10 +54,9 @@ final class EntryRestorer: Sendable {
             throw VerificationError.badEntryName(directory: directory, name: name)
         }
         let (existing, staged) = try await loadStatuses()
-        let link = entry.link
         if entry.choice.isComplete, existing == nil, staged == nil {
-            return try await streams.withSubtree(link.cid, tsize: link.tsize, held) {
-                try await add(tree.traversal.item(link.cid, $0), existing: nil, staged: nil, $0)
+            return try await tree.traversal.withSubtree(entry, held) {
+                try await add(tree.traversal.item(entry, $0), existing: nil, staged: nil, $0)
             }
         }
         let item: UnixFSItem?
@@ -171,7 +170,7 @@ final class EntryRestorer: Sendable {
         {
             return item
         }
-        return try await tree.traversal.item(entry.link.cid, held)
+        return try await tree.traversal.item(entry, held)
     }
 
     private func removeStaged() async throws {

@@ -31,6 +31,7 @@ final class ServiceBlocks: BlockSupply {
 
     private let client: ServiceClient
     private let dataset: CID
+    private let direct: DirectBlocks
     private let addresses: AddressRotation
     private let notify: NoticeHandler
     private let waitsForService: Atomic<Bool>
@@ -46,19 +47,20 @@ final class ServiceBlocks: BlockSupply {
         self.client = client
         self.dataset = dataset
         self.notify = notify
+        direct = DirectBlocks(client, in: [dataset])
         addresses = AddressRotation(client.endpointsFromCurrent)
     }
 
     func block(_ cid: CID) async throws -> [UInt8] {
         try await DownloadError.namingCorruption {
-            try await retrying { try await client.loadBlock(cid, in: dataset) }
+            try await retrying { try await direct.block(cid) }
         }
     }
 
-    func prefix(of cid: CID) async -> [UInt8]? {
-        // After a failure the whole block is requested, which retries or reports it.
-        try? await client.loadBlock(
-            cid, in: dataset, prefixByteCount: UnixFSNode.typePrefixByteCount)
+    func prefix(of cid: CID) async -> [UInt8]? { await direct.prefix(of: cid) }
+
+    func parts(_ items: [BlockList.Item]) async throws -> [BlockList.Part?] {
+        try await retrying { try await direct.parts(items) }
     }
 
     func openArchive(_ cid: CID, _ extent: ArchiveExtent, byteCount: Int) async throws

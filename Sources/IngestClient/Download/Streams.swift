@@ -33,7 +33,7 @@ final class Streams: Sendable {
     let verifier: BatchVerifier
     let sizes: Sizes
     let copySync = CopySync()
-    private let supply: any BlockSupply
+    let supply: any BlockSupply
     private let keepsGoing: Bool
     private let count: Int
     private let available: AsyncSemaphore

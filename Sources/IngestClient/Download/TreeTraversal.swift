@@ -8,6 +8,7 @@ struct TreeTraversal: Sendable {
         /// Relative to the root of the download.
         let path: [[UInt8]]
         let choice: EntrySelection.Choice
+        var pending: PendingStep<TreeLink>?
 
         var name: [UInt8] { link.name }
     }
@@ -26,27 +27,17 @@ struct TreeTraversal: Sendable {
         var pruned: @Sendable (UInt64) -> Void = { _ in }
     }
 
-    private struct Link: Sendable {
-        enum Target {
-            case entry(Entry)
-            case shard(HAMTNode.Position)
-        }
+    private typealias Links = ArraySlice<PendingStep<TreeLink>>
 
-        let cid: CID
-        let tsize: UInt64
-        let target: Target
-
-        var isSkipped: Bool {
-            if case .entry(let entry) = target { entry.choice.isSkipped } else { false }
-        }
+    /// What a batch has for a link.
+    private enum Batched {
+        case item(UnixFSItem)
+        /// A file or symlink of one block, which was not downloaded.
+        case leaf
     }
 
     /// A file system creates one file at a time in a directory, so more tasks would only wait.
     private static let creationWidth = 8
-    /// Passing over this much of an archive costs about as much as one request.
-    private static let requestByteCount: UInt64 = 4096
-    /// So many single requests overlap, and take no longer than one archive.
-    private static let concurrentRequestCount = 16
 
     let streams: Streams
     let selection: EntrySelection
@@ -54,65 +45,111 @@ struct TreeTraversal: Sendable {
     var records: CopyRecords?
 
     func visit(_ directory: UnixFSItem, _ held: HeldBlocks?, _ visit: Visit) async throws {
-        let names = visit.scope == .searched ? selection.included.literalNames(in: visit.path) : nil
-        try await self.visit(directory, .init(), held, hashes: names?.map(HAMTNode.hash), visit)
+        let parent = TreeLink.Parent(
+            path: visit.path, scope: visit.scope, needsContent: visit.needsContent,
+            selection: selection, sizes: streams.sizes)
+        try await self.visit(directory, .init(), held, hashes: parent.hashes, in: parent, visit)
     }
 
     func item(_ cid: CID, _ held: HeldBlocks?) async throws -> UnixFSItem {
-        if held == nil, cid.codec == .dagPB, let node = records?.directoryNode(cid) {
-            return try UnixFSItem(cid, node)
-        }
+        if held == nil, let node = recordedNode(cid) { return try UnixFSItem(cid, node) }
         return try UnixFSItem(cid, await streams.block(cid, held))
+    }
+
+    /// The first block of an entry.
+    func item(_ entry: Entry, _ held: HeldBlocks?) async throws -> UnixFSItem {
+        if let item = try await batchedItem(entry, held) { return item }
+        return try await item(entry.link.cid, held)
+    }
+
+    /// The first block of an entry, unless it is the content of a file or needs a request of its own.
+    func batchedItem(_ entry: Entry, _ held: HeldBlocks? = nil) async throws -> UnixFSItem? {
+        if case .item(let item)? = try await batched(entry.pending, held) { item } else { nil }
     }
 
     /// The first block of an entry if that is a directory. It avoids downloading a file's content.
     func directory(_ entry: Entry, _ held: HeldBlocks? = nil) async throws -> UnixFSItem? {
         let cid = entry.link.cid
         guard cid.codec == .dagPB else { return nil }
-        if let node = held?[cid] ?? records?.directoryNode(cid) {
-            let item = try UnixFSItem(cid, node)
-            return item.node.isDirectory ? item : nil
+        let item: UnixFSItem
+        switch try await batched(entry.pending, held) {
+        case .leaf: return nil
+        case .item(let found): item = found
+        case nil:
+            if held?[cid] == nil, await streams.describeLeaf(entry.link) != nil { return nil }
+            item = try await self.item(cid, held)
         }
-        guard await streams.describeLeaf(entry.link) == nil else { return nil }
-        let item = try await item(cid, held)
         return item.node.isDirectory ? item : nil
+    }
+
+    /// Like `Streams.withSubtree`, but a small file may arrive in a batch.
+    func withSubtree<Value>(
+        _ entry: Entry, _ held: HeldBlocks?, _ body: (HeldBlocks?) async throws -> Value
+    ) async throws -> Value {
+        let link = entry.link
+        if link.tsize <= min(TreeBatches.smallByteCount, UInt64(streams.sizes.subtree)),
+            let item = try await batchedItem(entry, held), item.node.links.isEmpty
+        {
+            streams.meter.add(Int(link.tsize))
+            return try await body([link.cid: item.block])
+        }
+        return try await streams.withSubtree(link.cid, tsize: link.tsize, held, body)
+    }
+
+    // MARK: Batches
+
+    /// `nil` if the link is in no batch.
+    private func batched(_ pending: PendingStep<TreeLink>?, _ held: HeldBlocks?) async throws
+        -> Batched?
+    {
+        guard held == nil, let pending, pending.place != nil else { return nil }
+        var batches = TreeBatches(streams.supply)
+        batches.local = { recordedNode($0) }
+        let opened = try await batches.open(pending)
+        guard case .block(let block) = opened.parts[0] else { return .leaf }
+        var item = try UnixFSItem(pending.step.cid, block)
+        // Without them, `visit` decodes the links again and reports the error.
+        item.groupedLinks = try? opened.children.get()
+        return .item(item)
+    }
+
+    private func recordedNode(_ cid: CID) -> [UInt8]? {
+        cid.codec == .dagPB ? records?.directoryNode(cid) : nil
     }
 
     // MARK: Nodes
 
-    /// - Parameter hashes: Those of the only names that can be selected, if they are known.
     private func visit(
         _ item: UnixFSItem, _ position: HAMTNode.Position, _ held: HeldBlocks?, hashes: [UInt64]?,
-        _ visit: Visit
+        in parent: TreeLink.Parent, _ visit: Visit
     ) async throws {
-        var links: ArraySlice<Link>
+        var links: Links
         do {
-            links = try self.links(of: item, at: position, visit)[...]
+            links = try Self.links(of: item, at: position, hashes: hashes, in: parent)[...]
         } catch {
             return try visit.unreadable(error)
         }
         records?.keep(directoryNode: item)
         if held == nil { streams.meter.add(item.block.count) }
         let isOrdered = Self.hasSimilarNames(item.node)
-        func follow(_ links: ArraySlice<Link>, _ held: HeldBlocks?) async throws {
-            let areFiles = held != nil && links.allSatisfy { Self.isLeaf($0.cid, held) }
+        func follow(_ links: Links, _ held: HeldBlocks?) async throws {
+            let areFiles = held != nil && links.allSatisfy { Self.isLeaf($0.step.cid, held) }
             let width = isOrdered ? 1 : areFiles ? Self.creationWidth : .max
             try await streams.slots(held).forEach(links, width: width) {
-                try await self.follow($0, held, hashes: hashes, visit)
+                try await self.follow($0, held, visit)
             }
         }
-        if held == nil, visit.needsContent, isWorthAnArchive(links, visit.scope) {
+        if held == nil, links.first?.step.isInArchive == true {
             try await streams.withStream(byteCount: item.cumulativeByteCount) {
                 var archive = try await streams.open(
                     item.cid, .subtreeWithDuplicates, byteCount: item.cumulativeByteCount)
                 try await archive.skipSection()
                 while !links.isEmpty, !archive.isEnded {
                     let batch = takeBatch(from: &links)
+                    let steps = batch.map(\.step)
                     let held = try await archive.read(
-                        subtrees: batch.map(\.cid),
-                        byteCount: batch.reduce(0) { $0 + Int($1.tsize) },
-                        skippedByteCount: batch.filter(\.isSkipped).reduce(0) { $0 + Int($1.tsize) }
-                    )
+                        subtrees: steps.map(\.cid), byteCount: Self.byteCount(of: steps),
+                        skippedByteCount: Self.byteCount(of: steps.filter(\.isSkipped)))
                     try await follow(batch, held)
                 }
                 try await archive.skipSection()
@@ -121,26 +158,28 @@ struct TreeTraversal: Sendable {
         try await follow(links, held)
     }
 
-    private func follow(_ link: Link, _ held: HeldBlocks?, hashes: [UInt64]?, _ visit: Visit)
+    private func follow(_ pending: PendingStep<TreeLink>, _ held: HeldBlocks?, _ visit: Visit)
         async throws
     {
+        let link = pending.step
         switch link.target {
-        case .entry(let entry):
-            if entry.choice.isSkipped {
-                selection.noteSkipped(entry.path, mayBeDirectory: entry.choice.mayBeDirectory)
+        case .entry(let stored, let choice):
+            let entry = Entry(
+                link: stored, path: visit.path + [stored.name], choice: choice, pending: pending)
+            if choice.isSkipped {
+                selection.noteSkipped(entry.path, mayBeDirectory: choice.mayBeDirectory)
             }
             try await visit.entry(entry, held)
-        case .shard(let position):
-            let hashes = hashes?.filter(position.covers)
-            if hashes?.isEmpty == true { return visit.pruned(link.tsize) }
+        case .shard(let position, let hashes):
+            if link.isSkipped { return visit.pruned(link.tsize) }
             func descend(_ held: HeldBlocks?) async throws {
                 let shard: UnixFSItem
                 do {
-                    shard = try await item(link.cid, held)
+                    shard = try await self.shard(pending, held)
                 } catch {
                     return try visit.unreadable(error)
                 }
-                try await self.visit(shard, position, held, hashes: hashes, visit)
+                try await self.visit(shard, position, held, hashes: hashes, in: link.parent, visit)
             }
             guard visit.needsContent, visit.scope == .complete else {
                 return try await descend(held)
@@ -149,65 +188,40 @@ struct TreeTraversal: Sendable {
         }
     }
 
-    private func links(of item: UnixFSItem, at position: HAMTNode.Position, _ visit: Visit) throws
-        -> [Link]
+    private func shard(_ pending: PendingStep<TreeLink>, _ held: HeldBlocks?) async throws
+        -> UnixFSItem
     {
-        func makeLink(to entry: DirectoryEntry) -> Link {
-            let choice = selection.choice(
-                for: entry.name, mayBeDirectory: entry.cid.codec == .dagPB, in: visit.path,
-                visit.scope)
-            let target = Entry(link: entry, path: visit.path + [entry.name], choice: choice)
-            return Link(cid: entry.cid, tsize: entry.tsize, target: .entry(target))
-        }
-        if item.node.type == .directory, position.level == 0 {
-            return item.node.links.map {
-                makeLink(to: DirectoryEntry(name: $0.name, cid: $0.cid, tsize: $0.tsize))
-            }
-        }
-        guard item.node.type == .hamtShard else {
-            throw DAGReadError.notADirectory(item.cid, item.node.type)
-        }
-        let node = try item.block.withUnsafeBytes {
-            try HAMTNode.read(item.node, item.cid, $0, at: position)
-        }
-        return zip(node.slots, item.node.links).map { slot, stored in
-            switch slot {
-            case .entry(let entry): makeLink(to: entry)
-            case .child(let cid, let position):
-                Link(cid: cid, tsize: stored.tsize, target: .shard(position))
-            }
-        }
+        if case .item(let item)? = try await batched(pending, held) { return item }
+        return try await item(pending.step.cid, held)
     }
 
-    /// Whether the links are many and small, and nearly all of their blocks are needed.
-    private func isWorthAnArchive(_ links: ArraySlice<Link>, _ scope: EntrySelection.Scope) -> Bool
-    {
-        guard links.count > 1, links.allSatisfy({ $0.tsize <= streams.sizes.range }) else {
-            return false
+    /// A batch has assumed that a directory is visited like the one above it, which may be wrong.
+    private static func links(
+        of item: UnixFSItem, at position: HAMTNode.Position, hashes: [UInt64]?,
+        in parent: TreeLink.Parent
+    ) throws -> [PendingStep<TreeLink>] {
+        if let grouped = item.groupedLinks, let assumed = grouped.first?.step.parent,
+            assumed.scope == parent.scope, assumed.needsContent == parent.needsContent
+        {
+            return grouped
         }
-        let needed = links.filter {
-            if case .entry(let entry) = $0.target {
-                entry.choice.isComplete
-            } else {
-                scope == .complete
-            }
-        }
-        let byteCount = links.reduce(0) { $0 + $1.tsize }
-        let unneededByteCount = byteCount - needed.reduce(0) { $0 + $1.tsize }
-        let savedRequestCount = max(0, needed.count - Self.concurrentRequestCount)
-        return byteCount < streams.sizes.smallEntry * needed.count
-            && unneededByteCount <= Self.requestByteCount * UInt64(savedRequestCount)
+        return PendingStep.grouping(
+            try TreeLink.links(of: item, at: position, hashes: hashes, in: parent))
     }
 
-    private func takeBatch(from links: inout ArraySlice<Link>) -> ArraySlice<Link> {
+    private func takeBatch(from links: inout Links) -> Links {
         var byteCount: UInt64 = 0
         let fitting = links.prefix {
-            byteCount += $0.tsize
+            byteCount += $0.step.tsize
             return byteCount <= streams.sizes.batch
         }
         let batch = links.prefix(max(1, fitting.count))
         links = links.dropFirst(batch.count)
         return batch
+    }
+
+    private static func byteCount(of links: [TreeLink]) -> Int {
+        links.reduce(0) { $0 + Int($1.tsize) }
     }
 
     private static func isLeaf(_ cid: CID, _ held: HeldBlocks?) -> Bool {

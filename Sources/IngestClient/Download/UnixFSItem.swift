@@ -6,6 +6,9 @@ package struct UnixFSItem: Sendable {
     package let cid: CID
     package let block: [UInt8]
     package let node: UnixFSNode
+    /// Set for a directory node that arrived in a batch. They share requests with the links of its
+    /// neighbours.
+    var groupedLinks: [PendingStep<TreeLink>]?
 
     /// - Throws: `UnsupportedContent` if the block is not UnixFS.
     package init(_ cid: CID, _ block: [UInt8]) throws {

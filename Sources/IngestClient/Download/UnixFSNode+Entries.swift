@@ -2,9 +2,6 @@ import Importer
 import Multiformats
 
 extension UnixFSNode {
-    /// Covers the start of the dag-pb Data field, the UnixFS type, and the length of the content.
-    static let typePrefixByteCount = 16
-
     /// What the first bytes of a dag-pb block show about a file or symlink. They show nothing if the
     /// block has links, which come first.
     static func describeLeaf(prefix: [UInt8]) -> (isSymlink: Bool, byteCount: Int)? {

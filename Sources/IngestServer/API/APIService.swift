@@ -108,6 +108,7 @@ package final class APIService: Sendable {
             PinStatusRoutes(driver: driver, monitor: monitor, startRepair: startRepair).routes,
             ContentRoute(reader: content, metrics: metrics, defaultListing: settings.listing)
                 .routes,
+            BlockListRoute(reader: content, metrics: metrics).routes,
             EntryRoutes(reader: content).routes,
             FilePlacementRoutes(reader: content, driver: driver).routes,
             Self.clusterRoutes(of: peer, views: views, scrubber: scrubber, shards: reader.shards),

@@ -572,6 +572,29 @@ paths:
         "304": {description: Not modified.}
         4XX: *failure
         5XX: *unable
+  /blocks:
+    post:
+      tags: [content]
+      operationId: blocks
+      summary: Retrieve up to 4,096 blocks, under the same access rules as single blocks. It changes nothing.
+      security: [{token: [read]}]
+      parameters:
+        - {name: root, in: query, description: 'Pinned roots that contain the blocks; their indexes save a search', schema: {type: array, maxItems: 2, items: {type: string}}}
+      requestBody:
+        description: >-
+          For each block, one byte and the binary CID. The byte selects what is sent if the block is a UnixFS file or
+          symlink without links: 0 all of it, 1 its first 16 bytes, 2 nothing.
+        content: {application/octet-stream: {}}
+      responses:
+        "200":
+          description: >-
+            For the first blocks of the list, in order: one byte, a varint length, and so many bytes. The byte is 1 for
+            a complete block, 2 for an abbreviated one, and 0 for one that was not read, whose cause GET /ipfs/{cid}
+            reports. The response ends before its blocks exceed 2 MiB, or after 10 s, but it covers at least one.
+            Request the rest again.
+          content: {application/octet-stream: {}}
+        4XX: *failure
+        5XX: *unable
   /receipts/{cid}:
     parameters: *cid
     get:

@@ -114,13 +114,9 @@ struct DiffCommand: AsyncParsableCommand {
         try await service.withClient { client in
             let before = try await resolve(old, client)
             let after = try await adviseLocal(for: new) { try await resolve(new, client) }
-            // Resolving made both indexes recent, so the service tries them first.
-            let blocks = BlockPrefetch(client, in: nil)
-            try await withoutActuallyEscaping(show) { show in
-                let diff = TreeDiff(
-                    load: { try await blocks.block($0, soon: $1) },
-                    report: { try show(Self.line($0)) })
-                try await diff.compare(before, after)
+            let blocks = DirectBlocks(client, in: [before.root, after.root])
+            try await TreeDiff.compare(before.cid, after.cid, reading: TreeBatches(blocks)) {
+                try show(Self.line($0))
             }
         }
     }
@@ -152,12 +148,14 @@ struct DiffCommand: AsyncParsableCommand {
         }
     }
 
-    private func resolve(_ argument: RawArgument, _ client: ServiceClient) async throws -> CID {
+    private func resolve(_ argument: RawArgument, _ client: ServiceClient) async throws
+        -> (root: CID, cid: CID)
+    {
         let path = try await ContentPath(argument, owner: rootOptions.owner, client)
         let cid = try await path.terminal { try await client.loadVerifiedBlock($0, in: path.root) }
         // The comparison loads neither equal roots nor raw blocks, but an unknown root is an error.
         _ = try await client.loadVerifiedBlock(cid, in: path.root)
-        return cid
+        return (path.root, cid)
     }
 
     private static func line(_ change: TreeDiff.Change) -> ChangeLine {

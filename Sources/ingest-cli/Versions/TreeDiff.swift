@@ -1,9 +1,10 @@
 import Importer
+import IngestAPI
 import IngestClient
 import Multiformats
 
 /// Compares two UnixFS trees without loading the subtrees and HAMT branches that they share.
-struct TreeDiff {
+enum TreeDiff: TreeStep {
     struct Change: Equatable {
         let path: [[UInt8]]
         let isDirectory: Bool
@@ -13,91 +14,167 @@ struct TreeDiff {
         let new: CID?
     }
 
-    private typealias Entries = [[UInt8]: CID]
+    struct Link {
+        let cid: CID
+        let tsize: UInt64
 
-    /// Returns a verified block. The second argument lists blocks that are needed soon.
-    let load: (CID, [CID]) async throws -> [UInt8]
-    let report: (Change) throws -> Void
+        /// `nil` if its codec rules out a directory.
+        var item: BlockList.Item? {
+            cid.codec == .dagPB ? BlockList.Item(cid, tsize: tsize, ofLargeLeaf: .nothing) : nil
+        }
+    }
 
-    func compare(
-        _ old: CID?, _ new: CID?, at path: [[UInt8]] = [], soon: [CID] = []
+    typealias Links = [[UInt8]: Link]
+
+    /// The links that one tree has at a position of a directory.
+    struct Side {
+        /// By name.
+        var entries = Links()
+        /// HAMT branches whose entries have yet to be added to `entries`.
+        var branches: [CID] = []
+    }
+
+    /// The entries that the two trees have at a path.
+    case entries(Link?, Link?, path: [[UInt8]])
+    /// The HAMT branches that the two trees have at the same position of a directory.
+    case branches(CID?, CID?, path: [[UInt8]])
+    /// Entries can be paired only after the branches without a counterpart have been read.
+    case unpaired(Side, Side, path: [[UInt8]])
+    case change(Change)
+
+    /// The most branches of a side that one step reads.
+    private static let branchLimit = BlockList.itemLimit / 2
+
+    static func compare(
+        _ old: CID, _ new: CID, reading batches: TreeBatches, report: (Change) throws -> Void
     ) async throws {
-        guard old?.asV1 != new?.asV1 else { return }
-        try Task.checkCancellation()
-        let before = try await directory(old, soon: soon)
-        let after = try await directory(new, soon: soon)
-        if old != nil, new != nil, (before == nil) != (after == nil) {
-            try await compare(old, nil, at: path)
-            return try await compare(nil, new, at: path)
+        // An unknown size rules out no directory.
+        let roots = steps(Link(cid: old, tsize: .max), Link(cid: new, tsize: .max), at: [])
+        try await batches.walk(roots, visit: { if case .change(let one) = $0 { try report(one) } })
+    }
+
+    var needs: [BlockList.Item] {
+        switch self {
+        case .entries(let old, let new, _): [old, new].compactMap { $0?.item }
+        case .branches(let old, let new, _): [old, new].compactMap { $0 }.map { .init($0) }
+        case .unpaired(let old, let new, _):
+            [old, new].flatMap { $0.branches.suffix(Self.branchLimit) }.map { .init($0) }
+        case .change: []
+        }
+    }
+
+    func children(_ parts: [BlockList.Part]) throws -> [TreeDiff] {
+        var directories: [CID: UnixFSNode] = [:]
+        for case (let item, .block(let block)) in zip(needs, parts) where item.cid.codec == .dagPB {
+            let node = try UnixFSItem(item.cid, block).node
+            if node.isDirectory { directories[item.cid] = node }
+        }
+        func directory(_ cid: CID?) -> UnixFSNode? { cid.flatMap { directories[$0] } }
+        switch self {
+        case .entries(let old, let new, let path):
+            return Self.compare(
+                (old?.cid, directory(old?.cid)), (new?.cid, directory(new?.cid)), at: path)
+        case .branches(let old, let new, let path):
+            return Self.compareNodes(directory(old), directory(new), at: path)
+        case .unpaired(let old, let new, let path):
+            return Self.steps(
+                Self.collect(old, from: directories), Self.collect(new, from: directories), at: path
+            )
+        case .change: return []
+        }
+    }
+
+    // MARK: Entries
+
+    private static func steps(_ old: Link?, _ new: Link?, at path: [[UInt8]]) -> [TreeDiff] {
+        guard old?.cid.asV1 != new?.cid.asV1 else { return [] }
+        guard old?.item == nil, new?.item == nil else { return [.entries(old, new, path: path)] }
+        return compare((old?.cid, nil), (new?.cid, nil), at: path)
+    }
+
+    private static func compare(
+        _ old: (cid: CID?, directory: UnixFSNode?), _ new: (cid: CID?, directory: UnixFSNode?),
+        at path: [[UInt8]]
+    ) -> [TreeDiff] {
+        let before = old.directory
+        let after = new.directory
+        if old.cid != nil, new.cid != nil, (before == nil) != (after == nil) {
+            return compare(old, (nil, nil), at: path) + compare((nil, nil), new, at: path)
         }
         let isDirectory = before != nil || after != nil
+        var found: [TreeDiff] = []
         if before == nil || after == nil || before?.mode != after?.mode
             || before?.mtime != after?.mtime
         {
-            try report(Change(path: path, isDirectory: isDirectory, old: old, new: new))
+            found.append(
+                .change(Change(path: path, isDirectory: isDirectory, old: old.cid, new: new.cid)))
         }
-        if isDirectory { try await compareNodes(before, after, at: path) }
+        return isDirectory ? found + compareNodes(before, after, at: path) : found
     }
+
+    // MARK: Directory nodes
 
     /// Compares two directory blocks, or two HAMT blocks at the same position.
-    private func compareNodes(_ old: UnixFSNode?, _ new: UnixFSNode?, at path: [[UInt8]])
-        async throws
+    private static func compareNodes(_ old: UnixFSNode?, _ new: UnixFSNode?, at path: [[UInt8]])
+        -> [TreeDiff]
     {
-        var (before, after) = (Self.split(old), Self.split(new))
-        if old == nil || new == nil || old?.fanout == new?.fanout {
-            for slot in Self.differingKeys(before.branches, after.branches) {
-                let (left, right) = (before.branches[slot], after.branches[slot])
-                // A branch on one side may hold an entry that the other side has in this block.
-                guard old == nil || new == nil || left != nil && right != nil else { continue }
-                let leftNode = try await directory(left, soon: right.map { [$0] } ?? [])
-                try await compareNodes(leftNode, directory(right, soon: []), at: path)
-                (before.branches[slot], after.branches[slot]) = (nil, nil)
+        let before = split(old)
+        let after = split(new)
+        var oldSide = Side(entries: before.entries)
+        var newSide = Side(entries: after.entries)
+        var pairs: [TreeDiff] = []
+        for slot in differingKeys(before.branches, after.branches) {
+            let left = before.branches[slot]?.cid
+            let right = after.branches[slot]?.cid
+            // A branch on one side may hold an entry that the other side has in this block.
+            let isPaired = left != nil && right != nil && old?.fanout == new?.fanout
+            if isPaired || old == nil || new == nil {
+                pairs.append(.branches(left, right, path: path))
+            } else {
+                if let left { oldSide.branches.append(left) }
+                if let right { newSide.branches.append(right) }
             }
         }
-        for slot in Self.differingKeys(before.branches, after.branches) {
-            try await collect(before.branches[slot], into: &before.entries)
-            try await collect(after.branches[slot], into: &after.entries)
+        return pairs + steps(oldSide, newSide, at: path)
+    }
+
+    private static func steps(_ old: Side, _ new: Side, at path: [[UInt8]]) -> [TreeDiff] {
+        guard old.branches.isEmpty, new.branches.isEmpty else {
+            return [.unpaired(old, new, path: path)]
         }
-        let names = Self.differingKeys(before.entries, after.entries)
-        for (index, name) in names.enumerated() {
-            let next = names[index...].prefix(BlockPrefetch.windowCount / 2)
-            let soon =
-                next.compactMap { after.entries[$0] }
-                + next.dropFirst().compactMap { before.entries[$0] }
-            try await compare(
-                before.entries[name], after.entries[name], at: path + [name],
-                soon: soon.filter { $0.codec == .dagPB })
+        return differingKeys(old.entries, new.entries).flatMap { name in
+            steps(old.entries[name], new.entries[name], at: path + [name])
         }
     }
 
-    private func collect(_ branch: CID?, into entries: inout Entries) async throws {
-        let parts = Self.split(try await directory(branch, soon: []))
-        entries.merge(parts.entries) { first, _ in first }
-        for inner in parts.branches.values { try await collect(inner, into: &entries) }
-    }
-
-    /// `nil` for anything but a directory block.
-    private func directory(_ cid: CID?, soon: [CID]) async throws -> UnixFSNode? {
-        guard let cid, cid.codec == .dagPB else { return nil }
-        let node = try UnixFSItem(cid, await load(cid, soon)).node
-        return node.isDirectory ? node : nil
+    /// Replaces the branches that a step has read with their links.
+    private static func collect(_ side: Side, from nodes: [CID: UnixFSNode]) -> Side {
+        var rest = Side(entries: side.entries, branches: side.branches.dropLast(branchLimit))
+        for branch in side.branches.suffix(branchLimit) {
+            let links = split(nodes[branch])
+            rest.entries.merge(links.entries) { first, _ in first }
+            rest.branches += links.branches.values.map(\.cid)
+        }
+        return rest
     }
 
     /// Entries by name, and HAMT branches by slot.
-    private static func split(_ node: UnixFSNode?) -> (entries: Entries, branches: Entries) {
-        var (entries, branches) = (Entries(), Entries())
-        for link in node?.links ?? [] {
-            if let name = node?.entryName(of: link) {
-                entries[name] = link.cid
+    private static func split(_ node: UnixFSNode?) -> (entries: Links, branches: Links) {
+        var entries = Links()
+        var branches = Links()
+        for stored in node?.links ?? [] {
+            let link = Link(cid: stored.cid, tsize: stored.tsize)
+            if let name = node?.entryName(of: stored) {
+                entries[name] = link
             } else {
-                branches[link.name] = link.cid
+                branches[stored.name] = link
             }
         }
         return (entries, branches)
     }
 
-    private static func differingKeys(_ left: Entries, _ right: Entries) -> [[UInt8]] {
-        Set(left.keys).union(right.keys).filter { left[$0] != right[$0] }
+    private static func differingKeys(_ left: Links, _ right: Links) -> [[UInt8]] {
+        Set(left.keys).union(right.keys).filter { left[$0]?.cid != right[$0]?.cid }
             .sorted { $0.lexicographicallyPrecedes($1) }
     }
 }

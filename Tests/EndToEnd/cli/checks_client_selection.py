@@ -5,12 +5,14 @@ import shutil
 import subprocess
 import tempfile
 
+from catalog import mark
 from cli.checks_client import expect_same_tree
 from cli.checks_client_download import MIB, MeteredProxy, files_in
 from cli.checks_client_versions import write_tree
 from client import LOCAL, PARTIAL, Client
 from daemon import expect
 from forms import Entry, add, random_bytes
+from operations.checks_status import metrics
 
 
 def excluded_files_are_not_transferred(bench):
@@ -31,6 +33,40 @@ def excluded_files_are_not_transferred(bench):
         expect_same_tree(tree, copy)
         part = client.run('add', '--only-hash', '-Q', '--preserve-mtime', tree / 'a')[0]
         expect(client.run('pin', 'add', f'/ipfs/{root}/a/')[0] == f'pinned {part}', 'the path was not pinned')
+
+
+def block_request_count(daemon):
+    return sum(
+        count for name, count in metrics(daemon).items()
+        if name.startswith('ingestd_http_requests_total') and ('"/ipfs/' in name or '"/blocks"' in name))
+
+
+@mark('ci')
+def trees_are_read_in_batches(bench):
+    names = [f'{number % 4}/{number % 25}/{number}' for number in range(200)]
+    names += [f'flat/{number}' for number in range(1000)]
+    changed = [name for name in names if name.endswith('77')]
+    tree = write_tree(bench.directory / 'tree', {name: name.encode() for name in names})
+    with bench.daemon() as source, bench.daemon() as destination:
+        client = Client(bench, source.api)
+        options = '--name', 'set', '--max-directory-links', 32, tree
+        mirror = 'mirror', '--from', source.api.url, '--to', destination.api.url
+        client.add(*options)
+        client.run(*mirror)
+        write_tree(tree, dict.fromkeys(changed, b'new'))
+        client.add(*options)
+        copy = bench.directory / 'copy'
+        for command, line_count in (
+                (['ls', 'set/flat'], 1000), (['ls', '-r', 'set'], len(names) + 105),
+                (['diff', 'set@1', 'set@2'], len(changed)), (['diff', 'set', '--local', tree], 0),
+                (['get', 'set', '--include', '*77', '-o', copy], None), (mirror, None)):
+            before = block_request_count(source)
+            lines = client.run(*command)[0].splitlines()
+            count = block_request_count(source) - before
+            expect(0 < count <= 10, '%s sent %d requests for blocks', command, count)
+            expect(line_count in (None, len(lines)), '%s printed %d lines', command, len(lines))
+        expect(set(files_in(copy)) == set(changed), 'the pattern selected %s', files_in(copy))
+        client.run('verify', 'set', address=destination.api.url)
 
 
 def get_refuses_a_symlink_root_and_lists_what_it_cannot_create(bench):
@@ -83,5 +119,6 @@ def add_skips_its_own_files_and_names_what_it_lacks(bench):
 
 
 CHECKS = [
-    excluded_files_are_not_transferred, get_refuses_a_symlink_root_and_lists_what_it_cannot_create,
-    an_unprivileged_user_resumes_into_a_read_only_copy, add_skips_its_own_files_and_names_what_it_lacks]
+    excluded_files_are_not_transferred, trees_are_read_in_batches,
+    get_refuses_a_symlink_root_and_lists_what_it_cannot_create, an_unprivileged_user_resumes_into_a_read_only_copy,
+    add_skips_its_own_files_and_names_what_it_lacks]
