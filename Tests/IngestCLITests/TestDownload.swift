@@ -6,10 +6,10 @@ import Multiformats
 /// Runs downloads from blocks in memory.
 struct TestDownload {
     /// Cuts a tree of a few hundred bytes into units of every kind.
-    static let tinySizes = Streams.Sizes(range: 400, subtree: 100, batch: 300, smallEntry: 200)
+    static let tinySizes = UnitSizes(range: 400, subtree: 100, batch: 300, smallEntry: 200)
 
     var settings = Download.Settings()
-    var sizes = Streams.Sizes()
+    var sizes = UnitSizes()
     var mayDelete = true
     var notify: NoticeHandler = { _ in }
     private let supply: any BlockSupply

@@ -62,7 +62,7 @@ struct UpdateModelTests {
             versions.append((try await store.add(FileTree(source, query)), try read(source.path)))
         }
         var download = TestDownload(store)
-        download.sizes = random.pick([Streams.Sizes(), TestDownload.tinySizes])
+        download.sizes = random.pick([UnitSizes(), TestDownload.tinySizes])
         download.settings.streamCount = random.pick([1, 8])
         // Each run with records waits until its files are old enough for a stamp.
         if seed.isMultiple(of: 6) { download.settings.recordsHome = home.path }

@@ -12,18 +12,6 @@ typealias HeldBlocks = [CID: [UInt8]]
 /// A task holds a stream while it downloads, verifies and writes one unit, which bounds the memory.
 /// It never waits for a second stream.
 final class Streams: Sendable {
-    /// The sizes by which a tree is cut into units.
-    struct Sizes: Sendable {
-        /// The longest range of a file. It fills the 16 lanes of AVX-512 with blocks of 1 MiB.
-        var range = 16 << 20
-        /// The largest entry that is downloaded before its type is known.
-        var subtree = 4 << 20
-        /// The entries of a directory that are read from its archive and written together.
-        var batch = 8 << 20
-        /// A directory whose entries are smaller on average is downloaded as one archive.
-        var smallEntry = 256 << 10
-    }
-
     /// So many small requests count as one stream.
     private static let smallRequestCount = 4
     private static let smallRequestByteCount = 1 << 20
@@ -31,7 +19,7 @@ final class Streams: Sendable {
 
     let meter: ProgressMeter
     let verifier: BatchVerifier
-    let sizes: Sizes
+    let sizes: UnitSizes
     let copySync = CopySync()
     let supply: any BlockSupply
     private let keepsGoing: Bool
@@ -45,7 +33,7 @@ final class Streams: Sendable {
     /// - Parameter keepsGoing: A corrupt block in an archive fails only the entries that need it.
     init(
         _ supply: any BlockSupply, count: Int, keepsGoing: Bool, meter: ProgressMeter,
-        sizes: Sizes = Sizes()
+        sizes: UnitSizes = UnitSizes()
     ) throws {
         // A task has a connection, a file and some directories open.
         let taskLimit = max(0, OpenFileLimit.current - 32) / 24

@@ -11,13 +11,13 @@ struct TreeLink: TreeStep {
         /// Whether all blocks of the selected entries are needed.
         let needsContent: Bool
         let selection: EntrySelection
-        let sizes: Streams.Sizes
+        let sizes: UnitSizes
         /// Those of the only names that can be selected, if they are known.
         let hashes: [UInt64]?
 
         init(
             path: [[UInt8]], scope: EntrySelection.Scope, needsContent: Bool,
-            selection: EntrySelection, sizes: Streams.Sizes
+            selection: EntrySelection, sizes: UnitSizes
         ) {
             self.path = path
             self.scope = scope
@@ -115,7 +115,7 @@ struct TreeLink: TreeStep {
     }
 
     /// Whether the links are many and small, and nearly all of their blocks are needed.
-    private static func isWorthAnArchive(_ links: [TreeLink], _ sizes: Streams.Sizes) -> Bool {
+    private static func isWorthAnArchive(_ links: [TreeLink], _ sizes: UnitSizes) -> Bool {
         guard links.count > 1, links.allSatisfy({ $0.tsize <= sizes.range }) else { return false }
         let needed = links.filter(\.isComplete)
         let byteCount = links.reduce(0) { $0 + $1.tsize }
