@@ -57,7 +57,8 @@ final class OutputLease: Sendable {
     }
 
     func release() throws {
-        renewals.cancel()
+        // The task keeps the file open and locked. Without the lock, a waiter would remove it too.
+        defer { renewals.cancel() }
         guard try isHeld else { return }
         try parent.remove(name, isDirectory: false)
         try parent.file.synchronizeIfSupported()
