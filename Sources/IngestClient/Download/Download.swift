@@ -6,14 +6,13 @@ import PosixIO
 /// A file or directory whose first block has arrived.
 package struct Download: Sendable {
     package struct Settings: Sendable {
-        package static let defaultStreamCount = 8
-
         /// Keeps partial output, continues it, and accepts existing files that are equal.
         package var resumes = false
         /// Entries that cannot be read or written are omitted, and listed in `omissions`.
         package var keepsGoing = false
         package var selection = EntrySelection()
-        package var streamCount = defaultStreamCount
+        /// With `nil`, streams are added while that raises the rate.
+        package var streamCount: Int?
         /// Where the records of local copies are kept; `nil` for no records.
         package var recordsHome: String?
 

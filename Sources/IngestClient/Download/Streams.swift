@@ -1,4 +1,3 @@
-import AsyncSupport
 import FileImport
 import Importer
 import Multiformats
@@ -12,8 +11,10 @@ typealias HeldBlocks = [CID: [UInt8]]
 /// A task holds a stream while it downloads, verifies and writes one unit, which bounds the memory.
 /// It never waits for a second stream.
 final class Streams: Sendable {
-    /// So many small requests count as one stream.
-    private static let smallRequestCount = 4
+    private static let firstCount = 8
+    private static let countLimit = 64
+    /// A unit, and the copies that are made while it is written.
+    private static let streamByteCount = 20 << 20
     private static let smallRequestByteCount = 1 << 20
     private static let fileTaskCount = 32
 
@@ -23,32 +24,45 @@ final class Streams: Sendable {
     let copySync = CopySync()
     let supply: any BlockSupply
     private let keepsGoing: Bool
-    private let count: Int
-    private let available: AsyncSemaphore
+    private let count: Int?
+    private let gate: StreamGate
     /// For tasks that may wait for a stream, and for tasks that work for the holder of one.
     private let requestSlots: TaskSlots
     private let fileSlots: TaskSlots
     private let fileCalls: WorkerPool
 
-    /// - Parameter keepsGoing: A corrupt block in an archive fails only the entries that need it.
+    /// - Parameters:
+    ///   - count: With `nil`, streams are added while that raises the rate.
+    ///   - keepsGoing: A corrupt block in an archive fails only the entries that need it.
     init(
-        _ supply: any BlockSupply, count: Int, keepsGoing: Bool, meter: ProgressMeter,
+        _ supply: any BlockSupply, count: Int?, keepsGoing: Bool, meter: ProgressMeter,
         sizes: UnitSizes = UnitSizes()
     ) throws {
         // A task has a connection, a file and some directories open.
         let taskLimit = max(0, OpenFileLimit.current - 32) / 24
-        let requestCount = min(taskLimit, count == 1 ? 0 : Self.smallRequestCount * count)
+        @Sendable func requestCount(forStreams count: Int) -> Int {
+            min(taskLimit, count == 1 ? 0 : StreamGate.sharesPerStream * count)
+        }
+        let counts = count.map { $0...$0 } ?? Self.automaticCounts
+        let firstRequestCount = requestCount(forStreams: counts.lowerBound)
+        let requestSlots = TaskSlots(count: firstRequestCount)
         let fileCount = min(taskLimit, Self.fileTaskCount)
         self.supply = supply
         self.count = count
         self.keepsGoing = keepsGoing
         self.meter = meter
         self.sizes = sizes
+        self.requestSlots = requestSlots
         verifier = try BatchVerifier()
-        available = AsyncSemaphore(limit: Self.smallRequestCount * count)
-        requestSlots = TaskSlots(count: requestCount)
+        gate = StreamGate(counts: counts) { requestSlots.grow(to: requestCount(forStreams: $0)) }
         fileSlots = TaskSlots(count: fileCount)
-        fileCalls = try WorkerPool(name: "files", threadCount: 1 + requestCount + fileCount)
+        fileCalls = try WorkerPool(name: "files", threadCount: 1 + firstRequestCount + fileCount)
+    }
+
+    /// The added streams may take up to a quarter of the memory.
+    private static var automaticCounts: ClosedRange<Int> {
+        let fitting = MemoryBudget.limitByteCount / 4 / streamByteCount
+        return firstCount...max(firstCount, min(countLimit, fitting))
     }
 
     /// Streams of their own for a task that must not wait for the tasks of this download.
@@ -68,6 +82,7 @@ final class Streams: Sendable {
 
     /// A length of ranges with which all streams complete a file at about the same time.
     func rangeByteCount(forFileOf byteCount: Int) -> Int {
+        let count = gate.streamCount
         let rangeCount = (max(0, byteCount - 1) / (count * sizes.range) + 1) * count
         return min(sizes.range, max(sizes.range / 2, byteCount / rangeCount))
     }
@@ -77,6 +92,7 @@ final class Streams: Sendable {
     func block(_ cid: CID, _ held: HeldBlocks?) async throws -> [UInt8] {
         if let block = held?[cid] ?? cid.identityData { return block }
         let block = try await supply.block(cid)
+        gate.noteArrival(byteCount: block.count)
         guard try await verifier.verdicts(for: [.init(cid: cid, bytes: block)]) == [true] else {
             throw VerificationError.wrongBytes(cid)
         }
@@ -94,8 +110,7 @@ final class Streams: Sendable {
 
     /// Holds a stream, or a part of one for a small unit, while `body` runs.
     func withStream<Value>(byteCount: Int, _ body: () async throws -> Value) async throws -> Value {
-        let share = byteCount > Self.smallRequestByteCount ? Self.smallRequestCount : 1
-        return try await available.withUnits(share, body)
+        try await gate.withStream(isSmall: byteCount <= Self.smallRequestByteCount, body)
     }
 
     /// Runs `body` with all blocks below a link if they make one unit, and otherwise with `held`.
@@ -126,6 +141,7 @@ final class Streams: Sendable {
     }
 
     func reader(_ sections: (any SectionStream)?) -> UnitReader {
-        UnitReader(sections, verifier: verifier, meter: meter, dropsCorruptBlocks: keepsGoing)
+        UnitReader(
+            sections, verifier: verifier, meter: meter, gate: gate, dropsCorruptBlocks: keepsGoing)
     }
 }

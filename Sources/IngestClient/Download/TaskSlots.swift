@@ -6,9 +6,12 @@ import Synchronization
 /// nesting cannot deadlock.
 final class TaskSlots: Sendable {
     /// A lock, because slots are returned in `defer`.
-    private let freeCount: Mutex<Int>
+    private let counts: Mutex<(all: Int, held: Int)>
 
-    init(count: Int) { freeCount = Mutex(count) }
+    init(count: Int) { counts = Mutex((count, 0)) }
+
+    /// A loop that is running takes the new slots when one of its tasks has completed.
+    func grow(to count: Int) { counts.withLock { $0.all = max($0.all, count) } }
 
     /// Starts `body` for the elements in order. The first error cancels the other tasks.
     ///
@@ -18,7 +21,7 @@ final class TaskSlots: Sendable {
         _ body: @escaping @Sendable (Element) async throws -> Void
     ) async throws {
         var heldCount = 0
-        defer { freeCount.withLock { $0 += heldCount } }
+        defer { counts.withLock { $0.held -= heldCount } }
         try await withThrowingTaskGroup(of: Void.self) { group in
             for (index, element) in elements.enumerated() {
                 try Task.checkCancellation()
@@ -33,15 +36,15 @@ final class TaskSlots: Sendable {
             }
             while try await group.next() != nil, heldCount > 0 {
                 heldCount -= 1
-                freeCount.withLock { $0 += 1 }
+                counts.withLock { $0.held -= 1 }
             }
         }
     }
 
     private func takeSlot() -> Bool {
-        freeCount.withLock { count in
-            guard count > 0 else { return false }
-            count -= 1
+        counts.withLock { counts in
+            guard counts.held < counts.all else { return false }
+            counts.held += 1
             return true
         }
     }

@@ -10,15 +10,17 @@ struct UnitReader {
     private var arrived: ArraySlice<CARReader.Section> = []
     private let verifier: BatchVerifier
     private let meter: ProgressMeter
+    private let gate: StreamGate
     private let dropsCorruptBlocks: Bool
 
     init(
         _ sections: (any SectionStream)?, verifier: BatchVerifier, meter: ProgressMeter,
-        dropsCorruptBlocks: Bool
+        gate: StreamGate, dropsCorruptBlocks: Bool
     ) {
         self.sections = sections
         self.verifier = verifier
         self.meter = meter
+        self.gate = gate
         self.dropsCorruptBlocks = dropsCorruptBlocks
     }
 
@@ -68,6 +70,7 @@ struct UnitReader {
                 sections = nil
                 return nil
             }
+            if !more.isEmpty { gate.noteArrival(byteCount: more.reduce(0) { $0 + $1.block.count }) }
             arrived = more[...]
         }
         return sections == nil ? nil : arrived.removeFirst()

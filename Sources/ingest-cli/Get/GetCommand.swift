@@ -58,9 +58,9 @@ struct GetCommand: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Concurrent transfers, 1 to 64. Each needs about 20 MiB of memory.", valueName: "count")
-    )
-    var streams = Download.Settings.defaultStreamCount
+            "Concurrent transfers, 1 to 64. Each needs about 20 MiB of memory. Default: 8, and more "
+                + "while that raises the rate.", valueName: "count"))
+    var streams: Int?
 
     @Flag(
         help: ArgumentHelp(
@@ -94,7 +94,7 @@ struct GetCommand: AsyncParsableCommand {
             throw ValidationError(
                 "--delete requires -o, to name the directory that it deletes from")
         }
-        guard (1...64).contains(streams) else {
+        if let streams, !(1...64).contains(streams) {
             throw ValidationError("--streams must be between 1 and 64")
         }
         let inputs = [
