@@ -80,6 +80,7 @@ final class ArchiveImport {
         let added = try completeness!.add(section.cid, block)
         guard case .new(let facts) = added else { return }
         try links?.add(facts.links, of: section.cid, bytes: block)
+        if !facts.roots.isEmpty { noteRoot(section.cid, block) }
         let isNode = Skeleton.includes(section.cid, head: block, byteCount: block.count)
         if isNode || Self.isNodeInOtherCodec(section.cid, block) {
             try await sink.noteNodeOfStream()
@@ -91,6 +92,12 @@ final class ArchiveImport {
             record(.block(section.cid, byteCount: block.count, facts))
         }
         try await sink.put(section.cid, BlockBytes(payload: block))
+    }
+
+    private func noteRoot(_ cid: CID, _ block: UnsafeRawBufferPointer) {
+        // Completeness reports a malformed node.
+        guard cid.codec == .dagPB, let links = try? DagPBNode(decoding: block).links else { return }
+        summary.onlyEntryName = links.count == 1 ? links[0].name : nil
     }
 
     /// A shard lists its blocks by digest, so a later link can name any of them as dag-pb.
@@ -173,6 +180,7 @@ final class ArchiveImport {
     private func take(_ missing: CID, settingAside leaves: ExternalSorter? = nil) async throws {
         let needsBytes = completeness?.isRoot(missing) == true
         guard let bytes = try await sink.reuse(missing, needsBytes: needsBytes) else { return }
+        if needsBytes { bytes.withUnsafeBytes { noteRoot(missing, $0) } }
         let skipped = try bytes.withUnsafeBytes {
             try completeness?.descend(into: missing, $0, skippingRawBlocks: leaves != nil)
         }

@@ -9,4 +9,6 @@ package struct ArchiveSummary: Sendable {
     package internal(set) var blockByteCount = 0
     /// Whether there may be blocks that the first root does not reach.
     var hasUnreachableBlocks = false
+    /// Set if the root is a directory with one entry.
+    var onlyEntryName: [UInt8]?
 }

@@ -171,8 +171,13 @@ package final class UploadMaker: Sendable {
         let reference = parameters.base ?? dataset
         guard !owners.hasAccessControl || token != nil else { throw BaseError.forbidden(reference) }
         let name: BaseName =
-            parameters.base == nil
-            ? .ownDataset(dataset) : .reference(reference, owner: parameters.baseOwner)
+            if parameters.base == nil {
+                .ownDataset(dataset)
+            } else if parameters.format == .car {
+                .ofArchive(reference, owner: parameters.baseOwner)
+            } else {
+                .reference(reference, owner: parameters.baseOwner)
+            }
         do {
             return try await bases.open(name, token: token)
         } catch let error as BaseError where reference == dataset && parameters.baseOwner == nil {

@@ -17,7 +17,9 @@ extension UploadSession {
         let entry = try await content.finish()
         try entry.cid.checkIsExpected(root)
         try await replacementGuard?.check(
-            .init(root: entry, fileCount: fileCount(of: content), lastFile: lastFile))
+            .init(
+                root: entry, fileCount: fileCount(of: content),
+                emptyFile: emptyFile(in: content, below: entry)))
         if let edit {
             var result = try await put(entry, of: content, with: edit)
             result.edit = try await peer.driver.read(.applied) {
@@ -136,6 +138,19 @@ extension UploadSession {
     /// Only the client can count the files of a CAR.
     private func fileCount(of content: any UploadContent) -> Int? {
         content.archiveSummary != nil ? totals.fileCount : fileCount
+    }
+
+    /// The path below the root of the upload's only file, if that is empty.
+    private func emptyFile(in content: any UploadContent, below root: ImportedEntry) -> [[UInt8]]? {
+        guard fileCount(of: content) == 1 else { return nil }
+        if let archive = content.archiveSummary {
+            guard totals.contentByteCount == 0 else { return nil }
+            return root.kind == .directory ? archive.onlyEntryName.map { [$0] } : []
+        }
+        guard let lastFile, lastFile.fileByteCount == 0 else { return nil }
+        guard root.kind == .directory else { return [] }
+        let names = lastFile.path.split(separator: UInt8(ascii: "/")).map(Array.init)
+        return Array(names.dropFirst(root.path.isEmpty ? 0 : 1))
     }
 
     private func summary(of content: any UploadContent, root: ImportedEntry)

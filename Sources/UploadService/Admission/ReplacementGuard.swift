@@ -16,8 +16,8 @@ struct ReplacementGuard {
         let root: ImportedEntry
         /// `nil` for a CAR whose sender has not counted the files.
         let fileCount: Int?
-        /// The file that was completed last.
-        let lastFile: ImportedEntry?
+        /// The path below the root of the only file, if that is empty.
+        let emptyFile: [[UInt8]]?
     }
 
     private let editor: DatasetEditor
@@ -38,19 +38,15 @@ struct ReplacementGuard {
         self.driver = driver
         self.options = options
         target = parameters.target
-        isPiped = parameters.terms.isPiped == true && parameters.format == .unixfs
+        isPiped = parameters.terms.isPiped == true && parameters.format != .tar
     }
 
     /// - Throws: `WouldReplace`.
     func check(_ source: Source) async throws {
         guard let target else { return try await checkNewVersion(source) }
         // Directories merge, and a file never replaces one, so only a pipe can remove content.
-        guard let file = emptyPipe(in: source) else { return }
-        var path = DatasetPath(components: target.path.components)
-        if source.root.kind == .directory {
-            let names = file.path.split(separator: UInt8(ascii: "/")).map(Array.init)
-            path.components += names.dropFirst(source.root.path.isEmpty ? 0 : 1)
-        }
+        guard isPiped, let names = source.emptyFile else { return }
+        let path = DatasetPath(components: target.path.components + names)
         guard let old = try await entry(at: path, draft: target.draft), old.kind == .file,
             old.fileByteCount > 0
         else { return }
@@ -59,7 +55,7 @@ struct ReplacementGuard {
 
     private func checkNewVersion(_ source: Source) async throws {
         let isFile = source.root.kind != .directory
-        let isEmptyPipe = emptyPipe(in: source) != nil
+        let isEmptyPipe = isPiped && source.emptyFile != nil
         guard isFile || isEmptyPipe || source.fileCount == 0, let old = try await newestVersion(),
             old.record.root.asV1 != source.root.cid.asV1, old.record.fileCount != 0
         else { return }
@@ -67,14 +63,6 @@ struct ReplacementGuard {
         if isEmptyPipe, old.record.contentByteCount > 0 { throw WouldReplace.emptyPipe(name) }
         if source.fileCount == 0, !isFile { throw WouldReplace.emptySource(name) }
         if isFile, try await isDirectory(old.record) { throw WouldReplace.fileOverDirectory(name) }
-    }
-
-    /// The upload's only file, if it is empty and came from a pipe.
-    private func emptyPipe(in source: Source) -> ImportedEntry? {
-        guard isPiped, source.fileCount == 1, source.lastFile?.fileByteCount == 0 else {
-            return nil
-        }
-        return source.lastFile
     }
 
     private func newestVersion() async throws -> (number: Int, record: RootRecord)? {

@@ -35,6 +35,9 @@ struct BaseSource: Sendable {
 package enum BaseName: Sendable {
     /// A root CID, a name, `NAME@7` or `NAME@TAG`. `owner` selects among the owners of the name.
     case reference(String, owner: String?)
+    /// The same for a CAR, which may omit the blocks of a version that has been removed since it was
+    /// made. A pipe could not send them any more, so that version serves for as long as it is kept.
+    case ofArchive(String, owner: String?)
     /// The caller's own dataset with exactly this name, which is the default base of an add.
     case ownDataset(String)
 }
@@ -182,6 +185,11 @@ package struct BaseCatalog: Sendable {
                 let pin = state.newestReusableVersion(named: name, owner: token?.owner)
             else { throw .notFound(name) }
             return pin
+        case .ofArchive(let text, let owner):
+            // Text that is no CID is a name, which means a live version.
+            let removed = (try? CID(text)).flatMap { state.ownRemovedPin($0, of: token) }
+            if let removed { return removed }
+            return try resolve(.reference(text, owner: owner), token: token, in: state)
         case .reference(let text, let owner):
             let found = try resolution(of: text, owner: owner, token: token, in: state)
             if found.name == text,
@@ -226,6 +234,15 @@ extension PinsetState {
         guard !unusable.isEmpty else { return [] }
         let shards = shardCIDs(ofUpload: pin.upload)
         return shards.indices.filter { unusable.contains(shards[$0]) }
+    }
+
+    /// A root of which the caller has a restorable version or pin, and sees no live one.
+    fileprivate func ownRemovedPin(_ cid: CID, of token: TokenRecord?) -> RootRecord? {
+        guard ownPin(cid, of: token) == nil else { return nil }
+        let own = claims(on: cid).first {
+            $0.owner == token?.owner && token?.maySee($0.options) != false
+        }
+        return own.flatMap { record(of: $0) }
     }
 
     /// The newest version that has a reusable shard, or else the newest one.

@@ -60,7 +60,7 @@ paths:
         - &addReplicationMax {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - &erasure {name: erasure, in: query, description: 'Data and parity fragments per shard, instead of replicas. The plus need not be escaped', schema: {type: string, examples: ['4+2']}}
         - &erasureMin {name: erasure-min, in: query, description: 'Fragments that a commit requires, from k+1 to k+m (the default)', schema: {type: integer}}
-        - &addBase {name: base, in: query, description: 'CID, NAME, NAME@7 or NAME@TAG of a root whose blocks are reused. Requires the read scope or ownership. It may equal name before that dataset exists', schema: {type: string}}
+        - &addBase {name: base, in: query, description: 'CID, NAME, NAME@7 or NAME@TAG of a root whose blocks are reused. Requires the read scope or ownership. It may equal name before that dataset exists. With format=car, a CID may be that of a removed version of the caller that can still be restored', schema: {type: string}}
         - &addBaseOwner {name: base-owner, in: query, description: 'Owner of the base name', schema: {type: string}}
         - {name: content-size, in: query, description: 'With format=car: bytes of file content, for listings', schema: {type: integer, minimum: 0}}
         - {name: file-count, in: query, description: 'With format=car: number of files, for listings', schema: {type: integer, minimum: 0}}
