@@ -1,13 +1,15 @@
-"""An add in streams ends as the same add in one request does, whatever happens meanwhile (RFC 0046).
+"""An add in streams ends as one multipart request does, whatever happens meanwhile (RFC 0046).
 
 TERMS_SEEDS sets the number of seeds, of which the first is --seed.
 """
 
 import contextlib
+import json
 import os
 import pathlib
 import random
 import shutil
+import subprocess
 
 from calls import bearer
 from catalog import mark
@@ -18,8 +20,10 @@ from cluster import MIB
 from cluster_version import expect_newest_version
 from daemon import expect
 from disks.servers import Server, Servers
+from forms import Entry, Form
 from releases.checks_release import mix_with_release, released_daemon, released_version
 from uploads.checks_streams import files
+from wire import query
 
 ADMIN = 'a' * 32
 EVENTS = {
@@ -85,18 +89,41 @@ class Site:
     def add_during(self, event, offset, *words):
         """The exit status and the messages of an add during which the event happens."""
         with CountingProxy(self.daemon) as proxy:
-            proxy.will_fail(1 << 30)
-            reached, proceed = proxy.stop_at(offset)
+            pause = self._pause(proxy, offset)
             command = self.start_add('--name', 'data', *words, address=proxy.address)
-            while not reached.wait(0.1) and command.process.poll() is None:
-                pass
-            for step in EVENTS[event]:
-                self.admin.run(*step.split(), *['--owner', 'lab'] * step.startswith('dataset'))
-            if event == 'competing version':
-                self.add_small('data', content='second')
-            proceed.set()
+            self._cause(event, command.process, *pause)
             messages = command.end(tuple(range(7)))[1]
         return command.process.returncode, messages
+
+    def send_form_during(self, event, offset, contents, **parameters):
+        """The same for one multipart request, with the status that the client has for its response."""
+        form = Form(Entry(f'top/{path}', content) for path, content in sorted(contents.items()))
+        (body := self.home / 'form').write_bytes(form.bytes)
+        headers = [form.header, *bearer((self.home / 'token').read_text().strip())]
+        with CountingProxy(self.daemon) as proxy:
+            pause = self._pause(proxy, offset)
+            url = proxy.address + query('/add', name='data', **parameters)
+            words = ['curl', '-sS', '-XPOST', '-T', body, url, *(f'-H{name}: {value}' for name, value in headers)]
+            process = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            self._cause(event, process, *pause)
+            output, error = process.communicate()
+        expect(output, 'the form has no response: %s', error)
+        last = json.loads(output.splitlines()[-1])
+        return DONE if 'cid' in last else NO_SPACE if last['type'].endswith('no-space') else REFUSED, last
+
+    @staticmethod
+    def _pause(proxy, offset):
+        proxy.will_fail(1 << 30)
+        return proxy.stop_at(offset)
+
+    def _cause(self, event, process, reached, proceed):
+        while not reached.wait(0.1) and process.poll() is None:
+            pass
+        for step in EVENTS[event]:
+            self.admin.run(*step.split(), *['--owner', 'lab'] * step.startswith('dataset'))
+        if event == 'competing version':
+            self.add_small('data', content='second')
+        proceed.set()
 
     def datasets(self):
         return {
@@ -128,10 +155,14 @@ def difference(bench, seed, program=None, is_mixed=False):
     }.get(event, {})
     tree = write_tree(bench.directory / f'tree{seed}', files(seed, count))
     results, messages = [], []
-    for name, path in ('single', ['--resume', 'never']), ('streams', ['--streams', draw.randint(2, 4)]):
+    for name in 'single', 'streams':
         site = Site(bench, f'{name}{seed}', redundancy, is_mixed=is_mixed, **limits)
         site.client.program = program or site.client.program
-        status, said = site.add_during(event, offset, *options, *path, tree)
+        if name == 'single':
+            condition = {'if_version': 1} if options else {}
+            status, said = site.send_form_during(event, offset, files(seed, count), **condition)
+        else:
+            status, said = site.add_during(event, offset, *options, '--streams', draw.randint(2, 4), tree)
         if event in ('removal', 'transfer'):
             # Only a group stays open for a rerun, and is charged meanwhile.
             for upload in site.daemon.api.get_lines('/uploads'):
