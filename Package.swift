@@ -303,7 +303,7 @@ let package = Package(
             dependencies: [
                 "AsyncSupport", "CFileSystems", "DatasetIndex", "FileImport", "Hashing",
                 "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PosixIO",
-                "ShardPlanner", "SharedBuffers", "Spill", "Unpacking",
+                "ShardPlanner", "SharedBuffers", "Spill",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
@@ -361,11 +361,11 @@ let package = Package(
                 "ImportPipeline",
                 "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "Pinset", "PosixIO",
                 "S3Protocol", "SeededRandom", "ShardPlanner", "ShardReading", "ShardStorage",
-                "Spill", "Unpacking", "UploadService",
+                "Spill", "Unpacking", "UploadService", "VectorInputs",
                 .product(name: "NIOCore", package: "swift-nio"),
             ], path: "Tests/FuzzTargets"),
         .target(
-            name: "VectorInputs", dependencies: ["Importer", "Multiformats"],
+            name: "VectorInputs", dependencies: ["Importer", "Multiformats", "Unpacking"],
             path: "Tests/VectorInputs", exclude: ["Vectors"]),
         // These fixtures use `@testable import`, which only test targets can do in a release build.
         .testTarget(
@@ -547,7 +547,10 @@ let package = Package(
             ]),
         .testTarget(
             name: "UnpackingTests",
-            dependencies: ["CZlib", "Importer", "SeededRandom", "Spill", "Unpacking", "Zstandard"]),
+            dependencies: [
+                "CZlib", "Importer", "SeededRandom", "Spill", "Unpacking", "VectorInputs",
+                "Zstandard",
+            ]),
         .testTarget(
             name: "UploadServiceTests",
             dependencies: [
@@ -559,7 +562,7 @@ let package = Package(
             name: "ingestdTests",
             dependencies: [
                 "AsyncSupport", "CZlib", "FileImport", "IPFSServer", "ImportService",
-                "SeededRandom", "Unpacking",
+                "SeededRandom", "Unpacking", "VectorInputs",
                 "ClusterCore", "EditService", "EtcdClient", "EtcdSupervisor", "Importer",
                 "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset", "Recovery",
                 "ShardPlanner", "S3Protocol", "S3Server", "ShardReading", "Spill", "UploadService",

@@ -43,10 +43,8 @@ package final class ArchiveInput: ArchiveReader {
 
     private let reader: any ArchiveReader
     private let rules: IgnoreRules
-    /// The archive itself; `nil` for a stream.
-    package let entry: WalkedEntry?
     /// Whether all members can be listed without reading their content.
-    package let isListable: Bool
+    private let isListable: Bool
 
     package init(_ input: AddInput, _ options: ArchiveOptions) throws {
         rules = input.rules
@@ -58,12 +56,11 @@ package final class ArchiveInput: ArchiveReader {
             }
             let file = try stream.openFile()
             reader = TarSource(limit: options.limit) { try stream.fill($0, from: file) }
-            (entry, isListable) = (nil, false)
+            isListable = false
             return
         }
         guard let entry = try input.walks().first?.next(), case .file(let file) = entry.content
         else { throw SourceError("--format \(options.format) requires a file, not a directory") }
-        self.entry = entry
         let source = StableFile(file: file, status: entry.status)
         let byteCount = UInt64(entry.status.byteCount)
         if options.format == .zip {
@@ -82,6 +79,22 @@ package final class ArchiveInput: ArchiveReader {
 
     package func next() throws -> ArchiveEvent? {
         try rules.nextEvent(from: reader.next, skipFile: reader.skipFile)
+    }
+
+    /// Checks every header. `nil` for a compressed tar, whose content would have to be read for that.
+    package func measure() throws -> SourceSize? {
+        guard isListable else { return nil }
+        var size = SourceSize.zero
+        while case .member(let member)? = try next() {
+            try Task.checkCancellation()
+            var byteCount = 0
+            if case .file(let declared) = member.kind {
+                byteCount = Int(clamping: declared)
+                try skipFile()
+            }
+            size = size.adding(byteCount: byteCount)
+        }
+        return size
     }
 
     package func skipFile() throws { try reader.skipFile() }

@@ -21,6 +21,10 @@ package struct ImportWorkshop: Sendable {
         ClientScratch(directory: environment("TMPDIR") ?? "/var/tmp")
     }
 
+    package func makeVerifier() -> SectionVerifier {
+        SectionVerifier(workers: workers, slabs: slabs)
+    }
+
     package func makePipeline(
         _ options: ImportOptions, sink: any BlockSink
     ) throws -> ImportPipeline {

@@ -12,8 +12,8 @@ package struct LocalImport {
     let meter: ProgressMeter
     /// See `TreeWalk.recall`.
     package var recall: (ImportPath, FileStamp?) throws -> CachedFile = { _, _ in CachedFile() }
-    /// Called for each file in order, and told whether its content comes from a temporary copy.
-    package var willAddFile: (WalkedEntry, _ isCopy: Bool) throws -> Void = { _, _ in }
+    /// Called for each file of a tree, in order.
+    package var willAddFile: (WalkedEntry) throws -> Void = { _ in }
     /// Called instead for an entry that keeps changing or cannot be read. The root that it returns
     /// takes the entry's place.
     package var previousRoot: (ImportPath) async throws -> HashedFile? = { _ in nil }
@@ -52,12 +52,15 @@ package struct LocalImport {
     }
 
     private func unpack(_ archive: ArchiveInput) async throws -> ImportedEntry {
+        let reader = try InputThread(input.stream)
+        // The task waits while the thread uses them.
+        nonisolated(unsafe) let (pipeline, archive) = (pipeline, archive)
         var hasMore = true
         while hasMore {
             try Task.checkCancellation()
             try await pipeline.prepare()
             let before = pipeline.contentByteCount
-            hasMore = try pipeline.unpack(archive.next)
+            hasMore = try await reader.run { try pipeline.unpack(archive.next) }
             meter.add(Int(pipeline.contentByteCount - before))
         }
         return try await pipeline.finish()
@@ -107,7 +110,7 @@ package struct LocalImport {
             pipeline.addSymlink(entry.path, target: target, metadata)
             meter.add(target.count)
         case .unopenedFile:
-            try willAddFile(entry, false)
+            try willAddFile(entry)
             if let root = entry.cached.root {
                 pipeline.addHashedFile(entry.path, root)
             } else {
@@ -121,7 +124,7 @@ package struct LocalImport {
                 try await add(copy, of: entry)
                 return nil
             }
-            try willAddFile(entry, false)
+            try willAddFile(entry)
             try await beginFile(entry)
             try await appendContents(of: entry, file, readers: readers)
             try pipeline.endFile()
@@ -197,7 +200,7 @@ package struct LocalImport {
         var entry = WalkedEntry(
             path: original.path, content: original.content, status: copy.status, stamp: copy.stamp)
         entry.cached.previous = original.cached.previous
-        try willAddFile(entry, true)
+        try willAddFile(entry)
         pipeline.beginFile(entry.path, input.metadata(copy.status))
         let (byteCount, limit) = (copy.status.byteCount, ImportPipeline.maximumRunByteCount)
         var buffer = [UInt8](repeating: 0, count: min(byteCount, limit))
@@ -215,16 +218,14 @@ package struct LocalImport {
 
     private func add(_ stream: StreamInput, at path: ImportPath) async throws {
         let file = try stream.openFile()
-        let buffer = AlignedBuffer(byteCount: ImportPipeline.maximumRunByteCount)
         try await pipeline.prepare()
         pipeline.beginFile(path, .none)
-        var count = buffer.byteCount
-        while count == buffer.byteCount {
-            try Task.checkCancellation()
-            count = try stream.fill(buffer.bytes, from: file)
+        try await InputThread(stream).forEachRun { room, _ in
+            try stream.fill(room, from: file)
+        } consume: { run in
             try await pipeline.prepare()
-            try pipeline.append(UnsafeRawBufferPointer(rebasing: buffer.bytes[..<count]))
-            meter.add(count)
+            try pipeline.append(run)
+            meter.add(run.count)
         }
         try pipeline.endFile()
     }

@@ -4,43 +4,21 @@ import Synchronization
 package final class ProgressMeter: Sendable {
     private let count = Atomic<Int>(0)
     private let transferred = Atomic<Int>(0)
-    /// Negative without word from the service.
-    private let stored = Atomic<Int>(-1)
     /// Negative while unknown.
     private let total = Atomic<Int>(-1)
-    private let shards = Atomic<Int>(0)
     private let currentStep = Mutex<String?>(nil)
 
     /// What is done with the bytes, for a log.
     package let phase: String
-    /// What earlier steps of the same transfer have done. A display adds it to every count.
-    package let precedingByteCount: Int
 
-    package init(phase: String = "transferring", precedingByteCount: Int = 0) {
+    package init(phase: String = "transferring") {
         self.phase = phase
-        self.precedingByteCount = precedingByteCount
     }
 
     /// Bytes that have passed; goes back when some have to pass again.
     package var byteCount: Int {
         get { count.load(ordering: .relaxed) }
         set { count.store(newValue, ordering: .relaxed) }
-    }
-
-    /// Bytes that are kept: those the service has acknowledged. Where it acknowledges none before the end,
-    /// all that have passed.
-    package var storedByteCount: Int {
-        get {
-            let told = stored.load(ordering: .relaxed)
-            return told < 0 ? byteCount : told
-        }
-        set { stored.store(newValue, ordering: .relaxed) }
-    }
-
-    /// Shards that are durable on all their peers.
-    package var shardCount: Int {
-        get { shards.load(ordering: .relaxed) }
-        set { shards.store(newValue, ordering: .relaxed) }
     }
 
     /// What the service is doing after the last byte.

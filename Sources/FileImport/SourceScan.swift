@@ -2,11 +2,28 @@ import Chunker
 import PosixIO
 
 package struct SourceSize: Sendable {
+    static let zero = SourceSize(contentByteCount: 0, entryCount: 0)
+    /// About what an entry adds to its directory and to a shard's index.
+    private static let entryByteCount = 128
+
     /// The bytes of the files.
     package let contentByteCount: Int
     /// With an allowance for each entry.
     package let totalByteCount: Int
-    let entryCount: Int
+    package let entryCount: Int
+
+    init(contentByteCount: Int, entryCount: Int) {
+        self.contentByteCount = contentByteCount
+        self.entryCount = entryCount
+        totalByteCount = contentByteCount + entryCount * Self.entryByteCount
+    }
+
+    /// This size with one more entry. Sparse files can claim any size.
+    func adding(byteCount: Int) -> SourceSize {
+        SourceSize(
+            contentByteCount: min(contentByteCount + min(byteCount, 1 << 60), 1 << 60),
+            entryCount: entryCount + 1)
+    }
 
     /// About the most blocks that the source becomes.
     package func blockCount(with chunker: ChunkerSpec) -> Int {
@@ -16,9 +33,6 @@ package struct SourceSize: Sendable {
 
 /// Walks inputs before an upload and reports every unreadable entry, not only the first.
 package struct SourceScan {
-    /// About what an entry adds to its directory and to a shard's index.
-    private static let entryByteCount = 128
-
     private let report: (String) -> Void
     private var failureCount = 0
     private var firstFailure: String?
@@ -45,26 +59,18 @@ package struct SourceScan {
         }
     }
 
-    /// - Parameter limit: The walk stops once the total reaches it.
-    package mutating func measure(_ input: AddInput, upTo limit: Int = .max) async throws
-        -> SourceSize
-    {
+    package mutating func measure(_ input: AddInput) async throws -> SourceSize {
         var input = input
         input.needsFreshStatus = false
-        var (contentByteCount, entryCount) = (0, 0)
-        var total: Int { contentByteCount + entryCount * Self.entryByteCount }
+        var size = SourceSize.zero
         for walk in input.walks() {
             walk.readsFiles = false
-            while total < limit, let entry = try nextReadableEntry(of: walk) {
-                // Sparse files can claim any size.
-                let byteCount = entry.kind == .file ? min(entry.status.byteCount, 1 << 60) : 0
-                contentByteCount = min(contentByteCount + byteCount, 1 << 60)
-                entryCount += 1
-                if entryCount.isMultiple(of: 64) { await Task.yield() }
+            while let entry = try nextReadableEntry(of: walk) {
+                size = size.adding(byteCount: entry.kind == .file ? entry.status.byteCount : 0)
+                if size.entryCount.isMultiple(of: 64) { await Task.yield() }
             }
         }
-        return SourceSize(
-            contentByteCount: contentByteCount, totalByteCount: total, entryCount: entryCount)
+        return size
     }
 
     package func finish() throws {

@@ -12,6 +12,13 @@ package struct PooledSection: VerifiableBlock, @unchecked Sendable {
     package let offset: UInt64
     let memory: AlignedBuffer
 
+    /// For a sink that may retain the block's memory.
+    package var bytes: BlockBytes {
+        var bytes = BlockBytes(payload: block)
+        bytes.slab = memory
+        return bytes
+    }
+
     package func withBytes<Value>(_ body: (UnsafeRawBufferPointer) -> Value) -> Value {
         body(block)
     }

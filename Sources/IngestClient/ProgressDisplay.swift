@@ -2,7 +2,7 @@ import FileImport
 
 /// Shows the progress of transfers to the user.
 package protocol ProgressDisplay: Sendable {
-    /// When `false`, an upload does not poll the service for its acknowledged offset.
+    /// When `false`, an upload does not poll the service for the progress of its commit.
     var isShown: Bool { get }
 
     /// Displays `meter` while `body` runs.

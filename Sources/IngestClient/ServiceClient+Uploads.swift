@@ -15,28 +15,22 @@ package enum UploadPosition: Equatable, Sendable {
 
 /// Uploads in several requests: *Resumable Uploads for HTTP*, revision 11 of the IETF's draft.
 extension ServiceClient {
-    /// Opens an upload.
+    /// Opens the upload of a CAR.
     ///
     /// - Parameters:
-    ///   - contentType: Of a form.
     ///   - byteCount: Length of the whole body, where it is known; the service checks for room.
     ///   - lease: How long it stays while nothing is sent, if that is to be shorter than for others.
     ///   - key: With the same one it is the same upload, however often this is called.
     ///   - predecessor: The upload whose sealed shards it takes over.
     ///   - leader: The upload that it joins as a stream.
     /// - Returns: The upload's ID.
-    package func openUpload(
-        _ parameters: AddParameters, _ format: UploadParameters.Format, contentType: String?,
-        byteCount: UInt64?, lease: Duration?, key: String, continuing predecessor: String?,
-        joining leader: String? = nil, blockCount: Int? = nil, warn: (String) -> Void = { _ in }
+    func openUpload(
+        _ parameters: AddParameters, byteCount: Int? = nil, lease: Duration? = nil, key: String,
+        continuing predecessor: String? = nil, joining leader: String? = nil,
+        blockCount: Int? = nil, warn: (String) -> Void = { _ in }
     ) async throws -> String {
-        var items = parameters.queryItems.filter { $0.name != "format" }
-        items.append(QueryItem(name: "format", value: format.rawValue))
-        var request = request(.POST, APIPath.uploads, items)
+        var request = request(.POST, APIPath.uploads, parameters.queryItems)
         request.headers.add(contentsOf: parameters.terms.headers)
-        if let contentType {
-            request.headers.replaceOrAdd(name: "Content-Type", value: contentType)
-        }
         if let byteCount {
             request.headers.replaceOrAdd(name: "Upload-Length", value: "\(byteCount)")
         }
@@ -129,7 +123,7 @@ extension ServiceClient {
         _ = try await call(appending(to: id, at: offset, isLast: true))
     }
 
-    /// The most streams that a client should send to one address; `nil` before cluster version 7.
+    /// The most streams that a client should send to one address; `nil` if that is unknown.
     func streamLimit() async throws -> Int? {
         do {
             let headers = try await call(request(.OPTIONS, APIPath.uploads)).headers

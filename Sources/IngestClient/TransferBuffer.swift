@@ -12,6 +12,8 @@ package struct TransferBuffer: Sendable {
 
     init(_ storage: ByteBuffer) { self.storage = storage }
 
+    init(copying bytes: [UInt8]) { storage = ByteBuffer(bytes: bytes) }
+
     package var byteCount: Int { storage.readableBytes }
 
     package mutating func append(_ bytes: [UInt8]) {

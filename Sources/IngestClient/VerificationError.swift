@@ -3,6 +3,8 @@ import Multiformats
 /// What came from the service is not what its CID or our own computation says.
 package enum VerificationError: Error, CustomStringConvertible {
     case wrongBytes(CID)
+    /// The service has received a block that differs from the one that the client has hashed.
+    case corruptedInTransit
     case differentRoot(ours: CID, service: String)
     case differentEntry(ours: CID, service: String)
     case incomplete(root: CID, reason: String)
@@ -13,6 +15,9 @@ package enum VerificationError: Error, CustomStringConvertible {
         case .wrongBytes(let cid):
             "the data received for block \(cid) does not match its CID; run ingest-cli verify to "
                 + "check for other corrupt blocks"
+        case .corruptedInTransit:
+            "a block was corrupted on its way to the service, so nothing was committed; check the "
+                + "network and any proxy, and upload again"
         case .differentRoot(let ours, let service):
             "the service stored root \(service), but the local root is \(ours): the data was "
                 + "corrupted in transit; run ingest-cli pin rm \(service) and upload again"

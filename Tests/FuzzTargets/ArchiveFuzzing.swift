@@ -1,6 +1,7 @@
 import Foundation
 import Spill
 import Unpacking
+import VectorInputs
 
 /// The readers of tar and zip archives.
 enum ArchiveFuzzing {

@@ -56,30 +56,23 @@ struct MultipartWriterTests {
         var body: [UInt8] = []
         writer.appendEnd(to: &body)
         #expect(body.count == 2 + 70 + 4)
-        #expect(
-            MultipartLength(writer: MultipartWriter(seed: (0, 0))).totalByteCount
-                == UInt64(body.count))
     }
 
-    /// What the writer writes, the reader reads, and its length was known before.
+    /// What the writer writes, the reader reads.
     @Test(arguments: 0..<20 as Range<UInt64>)
     func theReaderReadsWhatTheWriterWrote(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         var writer = MultipartWriter(seed: (random.next(), random.next()))
-        var length = MultipartLength(writer: writer)
         var body: [UInt8] = []
         var written: [(UploadEntry, [UInt8])] = []
         for _ in 0..<Int.random(in: 1..<20, using: &random) {
             let entry = try randomEntry(&random)
             let content = entry.kind == .directory ? [] : randomBytes(upTo: 300, &random)
             writer.appendHead(of: entry, to: &body)
-            let start = length.add(entry, contentByteCount: UInt64(content.count))
-            #expect(start == UInt64(body.count))
             body += content
             written.append((entry, content))
         }
         writer.appendEnd(to: &body)
-        #expect(length.totalByteCount == UInt64(body.count))
 
         let boundary = try MultipartBoundary(contentType: writer.contentType)
         var reader = UploadReader(boundary: boundary)

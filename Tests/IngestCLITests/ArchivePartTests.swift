@@ -1,6 +1,5 @@
 import Multiformats
 import PosixIO
-import Spill
 import Testing
 import VectorInputs
 
@@ -28,13 +27,62 @@ struct ArchivePartTests {
         #expect(ArchivePart.groups([first, other, invalid, second]) == separate)
         #expect(ArchivePart.groups([rootless, first]).count == 1)
 
-        let content = try ArchivePart.joined(
-            [first, second, rootless], omitting: nil, scratch: MemoryScratch())
-        let body = try RecipeBody(content, form: nil)
-        var bytes: [UInt8] = []
-        while let piece = try await body.next() { bytes += piece.withBytes { Array($0) } }
-        let isEqual = bytes == CARWriter.archive(roots: [root], blocks: blocks)
+        let streams = MemoryStreams(worthwhileByteCount: .max)
+        let plan = try await Self.plan([first, second, rootless], streams)
+        #expect(plan.content.roots == [root])
+        let isEqual = try plan.committedBlocks().prefix(3).map(\.block) == blocks.map(\.1)
         #expect(isEqual)
         withExtendedLifetime(place) {}
+    }
+
+    /// The service takes a leaf from a stream only if a block links to it.
+    @Test(arguments: [false, true], [false, true])
+    func blocksWithoutALinkAreSentWithTheCommit(isPiped: Bool, isParentFirst: Bool) async throws {
+        let (place, stored) = (try TemporaryDirectory(), MemoryBlocks())
+        try place.write("tree/f", "\(Array(0..<100))")
+        var tree = try FileTree(place, "chunker=size-100")
+        tree.path += "/tree/f"
+        let root = try await stored.add(tree)
+        let leaves = stored.blocks.filter { $0.key != root }.map { ($0.key, $0.value) }
+        let parent = [(root, try #require(stored.blocks[root]))]
+        let stray = try BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, [7])
+        let blocks = [(stray, [7])] + (isParentFirst ? parent + leaves : leaves + parent)
+        let path = place.path + "/car"
+        try FileSystem.saveFile(path, CARWriter.archive(roots: [root], blocks: blocks))
+
+        let streams = MemoryStreams(worthwhileByteCount: 0)
+        let plan = try await Self.plan([RawPath(argument: path)], streams, isPiped: isPiped)
+        let committed = Set(try plan.committedBlocks().map(\.cid))
+        let spooled = isPiped && !isParentFirst ? leaves.map(\.0) : []
+        #expect(committed == Set([root, stray] + spooled))
+        #expect(committed.union(streams.leaves.keys) == Set(blocks.map(\.0)))
+    }
+
+    @Test func aCorruptBlockIsNamedWithItsFileAndOffset() async throws {
+        let place = try TemporaryDirectory()
+        let cid = try BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, [1])
+        let path = place.path + "/car"
+        try FileSystem.saveFile(path, CARWriter.archive(roots: [cid], blocks: [(cid, [2])]))
+        let error = await #expect(throws: SourceError.self) {
+            try await Self.plan([RawPath(argument: path)], MemoryStreams(worthwhileByteCount: 0))
+        }
+        let offset = CARHeader(roots: [cid]).encoded.count
+        #expect(error?.description.hasPrefix("the block at byte \(offset) of \(path)") == true)
+    }
+
+    private static func plan(_ paths: [RawPath], _ streams: MemoryStreams, isPiped: Bool = false)
+        async throws -> VersionPlan
+    {
+        let source: AddInput.Source =
+            isPiped
+            ? .stream(StreamInput(paths[0]), name: nil) : .trees(try paths.map(AddInput.tree))
+        // Reading a CAR makes no request.
+        return try await ServiceClient.withClient(
+            ServiceConfiguration.all(in: "http://127.0.0.1:1")
+        ) {
+            let context = try UploadContext($0, retryDuration: nil) { Issue.record("\($0)") }
+            return try await CARSource(AddInput(source: source))
+                .plan(through: streams.makeFilter(), in: context)
+        }
     }
 }

@@ -17,24 +17,18 @@ struct ChangingSourceTests {
         var input = try tree.makeInput()
         input.live = LiveFiles(keepsGoing: false)
         input.live?.noteChange(FileChanged(path: place.path + "/rewritten"))
-        let planner = try VersionPlanner(
-            tree.options(), base: .none(scratch: workshop.scratch), log: EntryLog { _ in },
+        let streams = MemoryStreams(worthwhileByteCount: .max)
+        let planner = VersionPlanner(
+            try tree.options(), filter: streams.makeFilter(), log: EntryLog { _ in },
             workshop: workshop)
-        let plan = try await planner.plan(input, meter: ProgressMeter())
+        let plan = try await planner.plan(input)
         let log = try #require(FileHandle(forWritingAtPath: place.path + "/grows"))
         try log.seekToEnd()
         try log.write(contentsOf: Data("more".utf8))
         try place.write("rewritten", "other")
 
-        let body = try RecipeBody(input, plan, form: nil)
-        var (reader, sent) = (CARReader(), [CID: [UInt8]]())
-        while let piece = try await body.next() {
-            for case .section(let section) in try piece.withBytes({ try reader.feed($0) }) {
-                sent[section.cid] = section.block
-            }
-        }
         #expect(plan.root.cid == root)
-        #expect(sent == blocks.blocks)
+        #expect(try streams.blocks(with: plan) == blocks.blocks)
         withExtendedLifetime(place) {}
     }
 }

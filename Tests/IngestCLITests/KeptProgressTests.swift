@@ -25,14 +25,14 @@ struct KeptProgressTests {
         // If this attempt sees changes, its tree mixes several moments.
         scene.isChanging = Bool.random(using: &scene.random)
         if let plan = try await scene.attempt(interruptsAfter: .max) {
-            try await scene.checkFiles(of: plan)
+            try scene.checkFiles(of: plan)
         }
 
         scene.isChanging = false
         let plan = try #require(try await scene.attempt(interruptsAfter: .max))
         let expected = MemoryBlocks()
         #expect(try await plan.root.cid == expected.add(scene.tree))
-        let stored = try await scene.blocks(after: plan)
+        let stored = try scene.blocks(after: plan)
         #expect(expected.blocks.allSatisfy { stored[$0.key] == $0.value })
     }
 }
@@ -102,16 +102,18 @@ private final class Scene: LeafStreams {
             let names = entry.path.drop { $0 != UInt8(ascii: "/") }.dropFirst()
             done.withLock { $0.append(String(decoding: names, as: UTF8.self)) }
         }
-        let planner = try VersionPlanner(
-            tree.options(), base: .none(scratch: workshop.scratch), log: log, workshop: workshop,
-            streams: self)
-        planner.usesJournal = true
-        planner.inherited = .none(scratch: workshop.scratch)
-        for cid in sealed.keys { try planner.inherited?.insert(cid) }
         let meter = ProgressMeter()
+        let filter = BlockFilter(
+            base: .none(scratch: workshop.scratch), streams: self, meter: meter,
+            scratch: workshop.scratch)
+        filter.inherited = .none(scratch: workshop.scratch)
+        for cid in sealed.keys { try filter.inherited?.insert(cid) }
+        let planner = VersionPlanner(
+            try tree.options(), filter: filter, log: log, workshop: workshop)
+        planner.usesJournal = true
         defer { hashed.formUnion(Set(done.withLock { $0 }).subtracting(changedInAttempt)) }
         do {
-            let plan = try await planner.plan(input, meter: meter)
+            let plan = try await planner.plan(input)
             if changedInAttempt.isEmpty {
                 let skipped = meter.byteCount - meter.transferredByteCount
                 #expect(skipped >= unreadByteCount)
@@ -154,38 +156,35 @@ private final class Scene: LeafStreams {
 
     // MARK: The service
 
-    func open() -> Bool { true }
+    func open() {}
 
     func send(_ leaf: PlannedBlock, meter: ProgressMeter?) throws {
         #expect(sealed[leaf.cid] == nil && unsealed[leaf.cid] == nil, "a leaf was sent again")
         leavesUntilInterruption -= 1
         if leavesUntilInterruption == 0 { throw Interrupted() }
-        let section = leaf.selfContainedSection
-        unsealed[leaf.cid] = Array((section.head + section.tail).suffix(leaf.byteCount))
-        if let names = leaf.source?.file.path.components.dropFirst() {
-            let path = String(decoding: Array(names.joined(separator: "/".utf8)), as: UTF8.self)
-            if !changedInAttempt.contains(path) { sentEnds[path] = leaf.section.content.upperBound }
-        }
+        unsealed[leaf.cid] = leaf.bytes
+        noteSent(chunk: leaf.payload.withBytes { String(decoding: $0, as: UTF8.self) })
         if unsealed.count == Self.shardBlockCount { finish() }
         if isChanging, Int.random(in: 0..<25, using: &random) == 0 { try changeSomething() }
     }
 
     func finish() { sealed.merge(exchange(&unsealed, with: [:])) { first, _ in first } }
 
-    func blocks(after plan: VersionPlan) async throws -> [CID: [UInt8]] {
-        let body = try RecipeBody(tree.makeInput(), plan, form: nil)
-        var (reader, all) = (CARReader(), sealed)
-        while let piece = try await body.next() {
-            for case .section(let section) in try piece.withBytes({ try reader.feed($0) }) {
-                all[section.cid] = section.block
-            }
+    /// Only a chunk of enough random digits identifies its file.
+    private func noteSent(chunk: String) {
+        guard chunk.count >= 32, chunk.allSatisfy(\.isNumber) else { return }
+        for (path, content) in files where !changedInAttempt.contains(path) {
+            if let range = content.firstRange(of: chunk.utf8) { sentEnds[path] = range.upperBound }
         }
-        return all
+    }
+
+    func blocks(after plan: VersionPlan) throws -> [CID: [UInt8]] {
+        try plan.committedBlocks().reduce(into: sealed) { $0[$1.cid] = $1.block }
     }
 
     /// Each stored file is as it was at some moment, and each file that was left out has changed.
-    func checkFiles(of plan: VersionPlan) async throws {
-        let all = try await blocks(after: plan)
+    func checkFiles(of plan: VersionPlan) throws {
+        let all = try blocks(after: plan)
         func item(_ cid: CID) throws -> UnixFSItem { try UnixFSItem(cid, #require(all[cid])) }
         func content(_ item: UnixFSItem, _ load: (CID) throws -> UnixFSItem) throws -> [UInt8] {
             try Array(item.block[item.node.payload])

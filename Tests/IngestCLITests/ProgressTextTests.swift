@@ -6,7 +6,7 @@ import Testing
 struct ProgressTextTests {
     @Test func aLineHasPercentBarBytesRateAndTimeLeft() {
         let text = ProgressText(
-            passedByteCount: 512 << 20, storedByteCount: 512 << 20, totalByteCount: 2 << 30,
+            passedByteCount: 512 << 20, totalByteCount: 2 << 30,
             rate: Double(128 << 20))
         let line = text.line(width: 80)
         #expect(line.hasPrefix(" 25% [######"))
@@ -14,38 +14,22 @@ struct ProgressTextTests {
         #expect(line.count <= 80)
     }
 
-    @Test func numbersCountSentBytesAndTheBarMarksAcknowledgedOnes() {
-        let text = ProgressText(
-            passedByteCount: 50, storedByteCount: 25, shardCount: 3, totalByteCount: 100, rate: 10)
-        let line = text.line(width: 80)
-        #expect(line.hasPrefix(" 50% [#") && line.contains("####++++"))
-        #expect(line.hasSuffix("] 50 bytes of 100 bytes  10 bytes/s  0:05 left  3 shards"))
-    }
-
     @Test func whatIsAcknowledgedIsNotDone() {
         let text = ProgressText(
-            passedByteCount: 100, storedByteCount: 100, totalByteCount: 100, rate: 0)
+            passedByteCount: 100, totalByteCount: 100, rate: 0)
         #expect(text.line(width: 80).hasPrefix(" 99%"), "all is done when the root is there")
-    }
-
-    @Test func aMeterGoesByWhatPassedUntilTheServiceTellsMore() {
-        let meter = ProgressMeter()
-        meter.add(70)
-        #expect(meter.storedByteCount == 70)
-        meter.storedByteCount = 0
-        #expect((meter.byteCount, meter.storedByteCount) == (70, 0))
     }
 
     @Test(arguments: [1, 10, 20, 40, 79])
     func aLineNeverPassesTheEdge(width: Int) {
         let text = ProgressText(
-            passedByteCount: 5, storedByteCount: 5, totalByteCount: 1 << 40, rate: 3)
+            passedByteCount: 5, totalByteCount: 1 << 40, rate: 3)
         #expect(text.line(width: width).count <= width)
     }
 
     @Test func withoutATotalThereIsNoBar() {
         let text = ProgressText(
-            passedByteCount: 3 << 20, storedByteCount: 3 << 20, totalByteCount: nil, rate: 0)
+            passedByteCount: 3 << 20, totalByteCount: nil, rate: 0)
         #expect(text.line(width: 80) == "3 MiB")
         #expect(text.secondsLeft == nil)
     }
@@ -53,7 +37,7 @@ struct ProgressTextTests {
     @Test func nothingToDoIsDone() {
         for (stored, total) in [(0, 0), (9, 3)] {
             let text = ProgressText(
-                passedByteCount: stored, storedByteCount: stored, totalByteCount: total, rate: 0)
+                passedByteCount: stored, totalByteCount: total, rate: 0)
             #expect(text.fraction == 1)
         }
     }

@@ -6,21 +6,21 @@ import Testing
 @testable import IngestClient
 
 struct UploadStepTests {
-    /// Every source, state of the upload, capability of the cluster and history.
+    /// Every source, state of the upload and history.
     private static let situations = UploadSituation.Source.allCases.flatMap { source in
         UploadSituation.Upload.allCases.flatMap { upload in
-            (0..<64).map { (bits: Int) -> UploadSituation in
-                let flags = (0..<6).map { bits >> $0 & 1 == 1 }
+            (0..<128).map { (bits: Int) -> UploadSituation in
+                let flags = (0..<7).map { bits >> $0 & 1 == 1 }
                 return UploadSituation(
-                    source: source, upload: upload, canReuseShards: flags[0], isSaved: flags[1],
-                    hasDefaultBase: flags[2], hasSeveralStreams: flags[3],
-                    mayHaveUnusedShards: flags[4], mayRetry: flags[5])
+                    source: source, upload: upload, isSaved: flags[0], hasPlan: flags[1],
+                    hasDefaultBase: flags[2], hasListedAgain: flags[3], hasSeveralStreams: flags[4],
+                    mayHaveUnusedShards: flags[5], mayRetry: flags[6])
             }
         }
     }
 
     private let group = UploadSituation(
-        source: .files, upload: .open, canReuseShards: true, isSaved: true, hasDefaultBase: true,
+        source: .files, upload: .open, isSaved: true, hasDefaultBase: true,
         hasSeveralStreams: true)
 
     @Test(arguments: FailureKind.allCases)
@@ -52,9 +52,8 @@ struct UploadStepTests {
         let steps: [(any Error, UploadStep)] = [
             (CancellationError(), .leaveOpen), (SourceError("unreadable"), .leaveOpen),
             (ClientError.unreachable(address: "a", reason: "refused"), .leaveOpen),
-            (FileChanged(path: "f"), .continueUpload), (SourceChanged(at: nil), .continueUpload),
+            (FileChanged(path: "f"), .continueUpload),
             (UploadStranded(upload: "u"), .continueUpload),
-            (UploadOutdated(description: "changed"), .continueUpload),
         ]
         for (error, step) in steps {
             #expect(UploadStep.next(after: FailureKind(error), in: group) == step, "\(error)")
@@ -74,16 +73,15 @@ struct UploadStepTests {
         _ step: UploadStep, after failure: FailureKind, in situation: UploadSituation
     ) -> Bool {
         let isOpen = situation.upload == .open
-        let mayRetry = situation.mayRetry && situation.source != .readOnce
+        let mayRetry = situation.mayRetry && (situation.source != .pipe || situation.hasPlan)
         switch step {
         case .abortAndFail(let reason): return isOpen && applies(reason, to: failure, in: situation)
-        case .abortAndStartOver(let reason):
-            return isOpen && mayRetry && applies(reason, to: failure, in: situation)
         case .leaveOpen: return isOpen && situation.isSaved
         // Forgetting an open upload would strand its shards, and repeating a commit would apply it twice.
         case .fail: return !isOpen
         case .startOver:
-            return !isOpen && mayRetry && (situation.upload != .committed || failure == .outdated)
+            return !isOpen && mayRetry && situation.upload != .committed
+                && situation.source != .pipe
         case .continueUpload: return mayRetry && (isOpen || situation.upload == .committed)
         case .continueWithOneStream:
             return isOpen && failure == .noSpace && situation.hasSeveralStreams
@@ -96,15 +94,10 @@ struct UploadStepTests {
     private static func applies(
         _ reason: UploadStep.AbortReason, to failure: FailureKind, in situation: UploadSituation
     ) -> Bool {
-        let temporary: [FailureKind] = [.coordinatorLost, .shardsLost, .noSpace, .interrupted]
-        return switch reason {
+        switch reason {
         case .notSaved: !situation.isSaved
-        case .cannotCommit:
-            failure == .conflict || situation.source == .mirror && !temporary.contains(failure)
-        case .cannotReuse:
-            !situation.canReuseShards
-                && [.sourceChanged, .sourceInvalid, .outdated].contains(failure)
-        case .holdsSpace: [.blocked, .superseded].contains(failure)
+        case .cannotCommit: [.conflict, .sourceGone].contains(failure)
+        case .holdsSpace: failure == .superseded
         }
     }
 }

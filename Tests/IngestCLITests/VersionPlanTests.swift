@@ -8,13 +8,6 @@ import Testing
 @testable import ingest_cli
 
 struct VersionPlanTests {
-    private func read(_ body: RecipeBody, from offset: Int) async throws -> [UInt8] {
-        body.begin(at: UInt64(offset))
-        var bytes: [UInt8] = []
-        while let piece = try await body.next() { bytes += piece.withBytes { Array($0) } }
-        return bytes
-    }
-
     @Test(arguments: [
         "chunker=size-100", "chunker=size-100&raw-leaves=false&max-file-links=3",
         "chunker=size-100&layout=trickle&cid-version=0&raw-leaves=false",
@@ -22,7 +15,7 @@ struct VersionPlanTests {
         "chunker=rabin-16-32-64&inline=true", "chunker=size-100&inline=true&hash=blake3",
         "wrap-with-directory=true&max-directory-links=2",
     ])
-    func thePartialCARHoldsExactlyTheNewBlocksFromAnyOffset(query: String) async throws {
+    func theStreamsAndTheCARHoldExactlyTheNewBlocks(query: String) async throws {
         let (place, old, new) = (try TemporaryDirectory(), MemoryBlocks(), MemoryBlocks())
         let (tree, text) = (try FileTree(place, query), "\(Array(0..<300))")
         for name in ["same", "d/edited"] { try place.write(name, name + text) }
@@ -40,21 +33,16 @@ struct VersionPlanTests {
         try place.write("empty", "")
         let root = try await new.add(tree)
 
-        let planner = try VersionPlanner(
-            tree.options(), base: base, log: EntryLog { _ in }, workshop: workshop)
-        let plan = try await planner.plan(tree.makeInput(), meter: ProgressMeter())
-        let body = try RecipeBody(tree.makeInput(), plan, form: nil)
-        let archive = try await read(body, from: 0)
-        var (reader, sent) = (CARReader(), [CID: [UInt8]]())
-        for case .section(let section) in try archive.withUnsafeBytes({ try reader.feed($0) }) {
-            #expect(sent[section.cid] == nil)
-            sent[section.cid] = section.block
-        }
-        #expect(plan.root.cid == root)
-        #expect(sent == new.blocks.filter { old.blocks[$0.key] == nil })
-        #expect(plan.summary.sentByteCount == UInt64(archive.count))
-        for offset in stride(from: archive.count, to: 0, by: -397) {
-            #expect(try await read(body, from: offset) == Array(archive[offset...]))
+        for worthwhileByteCount in [0, 3000, .max] {
+            let streams = MemoryStreams(worthwhileByteCount: worthwhileByteCount)
+            let planner = VersionPlanner(
+                try tree.options(), filter: streams.makeFilter(base), log: EntryLog { _ in },
+                workshop: workshop)
+            let plan = try await planner.plan(tree.makeInput())
+            #expect(plan.root.cid == root)
+            #expect(
+                try streams.blocks(with: plan) == new.blocks.filter { old.blocks[$0.key] == nil })
+            #expect(streams.leaves.isEmpty == (worthwhileByteCount == .max))
         }
         withExtendedLifetime(place) {}
     }
@@ -69,11 +57,13 @@ struct VersionPlanTests {
             -> VersionPlan
         {
             let writer = HashCacheWriter(cache)
-            let planner = try VersionPlanner(
-                tree.options(), base: base, log: EntryLog(cache: writer) { _ in },
+            let filter = MemoryStreams(worthwhileByteCount: .max).makeFilter(base)
+            filter.lookUp = lookUp
+            let planner = VersionPlanner(
+                try tree.options(), filter: filter, log: EntryLog(cache: writer) { _ in },
                 workshop: workshop)
-            (planner.cache, planner.lookUp) = (HashCacheReader(cache), lookUp)
-            let plan = try await planner.plan(tree.makeInput(), meter: ProgressMeter())
+            planner.cache = HashCacheReader(cache)
+            let plan = try await planner.plan(tree.makeInput())
             writer.commit(root: plan.root.cid) { Issue.record("\($0)") }
             return plan
         }
@@ -95,38 +85,11 @@ struct VersionPlanTests {
             asked += cids
             for cid in cids where old.blocks[cid] != nil { try base.insert(cid) }
         }
-        let archive = try await read(RecipeBody(tree.makeInput(), partial, form: nil), from: 0)
-        var (reader, sent) = (CARReader(), [CID: [UInt8]]())
-        for case .section(let section) in try archive.withUnsafeBytes({ try reader.feed($0) }) {
-            sent[section.cid] = section.block
-        }
+        let sent = try MemoryStreams(worthwhileByteCount: .max).blocks(with: partial)
         #expect(sent == new.blocks.filter { old.blocks[$0.key] == nil })
         // Besides the new blocks, only the unchanged chunks of the changed file.
         #expect(asked.count == sent.count + text.utf8.count / 100)
         withExtendedLifetime((place, home)) {}
-    }
-
-    @Test(arguments: ["", "raw-leaves=false"])
-    func anEditWithARestoredTimeIsNamedWhenTheFileIsSent(query: String) async throws {
-        let (place, workshop) = (try TemporaryDirectory(), try ImportWorkshop())
-        let tree = try FileTree(place, query)
-        let base = BaseBlocks(
-            root: try await MemoryBlocks().add(tree), isComplete: true, scratch: workshop.scratch)
-        try place.write("f", "one")
-        let file = try FileDescriptor(place.path + "/f", for: .update)
-        let old = EntryMetadata(mtime: UnixFSTime(seconds: 1))
-        try file.apply(old)
-        let planner = try VersionPlanner(
-            tree.options(), base: base, log: EntryLog { _ in }, workshop: workshop)
-        let plan = try await planner.plan(tree.makeInput(), meter: ProgressMeter())
-        let body = try RecipeBody(tree.makeInput(), plan, form: nil)
-
-        try file.setPermissions(0o600)
-        #expect(try await read(body, from: 0).count == plan.summary.sentByteCount)
-        try file.writeAll(Array("two".utf8), at: 0)
-        try file.apply(old)
-        let error = await #expect(throws: FileChanged.self) { try await read(body, from: 0) }
-        #expect(error?.path == place.path + "/f")
     }
 
     @Test func theLibraryComputesTheRootOfKubo() async throws {

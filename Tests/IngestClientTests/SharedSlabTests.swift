@@ -16,11 +16,9 @@ struct SharedSlabTests {
             let space = UnsafeMutableRawBufferPointer(rebasing: memory.bytes[range])
             space.initializeMemory(as: UInt8.self, repeating: UInt8(number))
             let bytes = UnsafeRawBufferPointer(space)
-            var block = PlannedBlock(
+            return PlannedBlock(
                 CID.identity(codec: .raw, data: .init(start: nil, count: 0)),
-                BlockBytes(payload: bytes), content: 0..<bytes.count, at: 0, isLeaf: true)
-            block.keepContent(bytes, in: slab)
-            return block
+                BlockBytes(payload: bytes), in: slab, isLeaf: true)
         }
     }
 

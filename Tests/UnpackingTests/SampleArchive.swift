@@ -4,6 +4,7 @@ import Importer
 import SeededRandom
 import Spill
 import Unpacking
+import VectorInputs
 import Zstandard
 
 struct Sample: Equatable {

@@ -2,6 +2,7 @@ import Foundation
 import Importer
 import SeededRandom
 import Testing
+import VectorInputs
 
 @testable import Unpacking
 

@@ -1,7 +1,6 @@
 import Importer
 
-/// Writes a form that depends on nothing but its seed and entries, so that it can be written again
-/// from any offset.
+/// Writes a form that depends on nothing but its seed and entries.
 ///
 /// The order of calls is: a head, the bytes of that file (or target of that symlink), the next
 /// head, and at last the end. Each returns or counts bytes; payload passes by.
@@ -77,36 +76,5 @@ package struct MultipartWriter: Sendable {
         case .directory: "application/x-directory"
         case .symlink: "application/symlink"
         }
-    }
-}
-
-/// Computes the length of a form before it is sent, for Content-Length and for finding the entry
-/// at an offset.
-package struct MultipartLength: Sendable {
-    private var writer: MultipartWriter
-    private var scratch: [UInt8] = []
-    private var written: UInt64 = 0
-
-    package init(writer: MultipartWriter) {
-        self.writer = writer
-    }
-
-    /// Counts an entry with this many bytes of content (a symlink's is its target).
-    ///
-    /// - Returns: The offset of the content's first byte in the body.
-    package mutating func add(_ entry: UploadEntry, contentByteCount: UInt64) -> UInt64 {
-        scratch.removeAll(keepingCapacity: true)
-        writer.appendHead(of: entry, to: &scratch)
-        let start = written + UInt64(scratch.count)
-        written = start + contentByteCount
-        return start
-    }
-
-    /// Length of the whole body if nothing is added any more.
-    package var totalByteCount: UInt64 {
-        var end: [UInt8] = []
-        var copy = writer
-        copy.appendEnd(to: &end)
-        return written + UInt64(end.count)
     }
 }

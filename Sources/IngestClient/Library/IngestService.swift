@@ -26,10 +26,10 @@ public struct IngestService: Sendable {
         self.token = token
     }
 
-    /// Uploads and pins a tree, and verifies that the service computed the same root.
+    /// Uploads and pins a tree. The service verifies every block.
     ///
-    /// Transient failures are retried. After a cancellation or a crash, the same call resumes an
-    /// upload of 16 MiB or more.
+    /// Transient failures are retried. After a cancellation or a crash, the same call continues an
+    /// upload of 32 MiB or more with the blocks that are stored.
     ///
     /// - Returns: The root, once all of its shards are durable.
     /// - Throws: `CancellationError` or `UploadFailure`.

@@ -107,7 +107,7 @@ struct MirrorDestination {
             return try await transfer(wanted, parameters, over: copy.root.description)
         }
         if !isDryRun {
-            try await makeCopy(copy.root, parameters, over: nil).discardEarlierAttempt()
+            try await makeCopy(copy.root, parameters, over: nil).discardEarlierUpload()
         }
         guard wanted.options != copy.options else { return .unchanged }
         try await claim(wanted, parameters)
@@ -123,7 +123,7 @@ struct MirrorDestination {
             _ = try await copy.run()
             return
         }
-        try await copy.discardEarlierAttempt()
+        try await copy.discardEarlierUpload()
         let options = parameters.pin.queryItems.filter { $0.name != "name" }
         _ = try await retrying {
             try await client.addVersion(
@@ -144,13 +144,12 @@ struct MirrorDestination {
             planned.insert(pin.root)
             return .copied(sentByteCount: 0)
         }
-        return .copied(
-            sentByteCount: try await makeCopy(pin.root, parameters, over: existing).run())
+        let outcome = try await makeCopy(pin.root, parameters, over: existing).run()
+        return .copied(sentByteCount: outcome.sentByteCount)
     }
 
     private func parameters(for pin: MirroredPin, isNew: Bool) -> AddParameters {
         var parameters = isNew ? storage : AddParameters()
-        parameters.format = .car
         parameters.pin.name = pin.name
         parameters.pin.metadata = pin.options?.metadata ?? [:]
         parameters.pin.expiry = pin.options?.expiry.map { .at($0) }
@@ -160,12 +159,16 @@ struct MirrorDestination {
     }
 
     private func makeCopy(_ root: CID, _ parameters: AddParameters, over existing: String?)
-        -> RootCopy
+        -> SourceUpload
     {
         var context = context
         if let existing { context.base = .root(existing) }
-        return RootCopy(
-            root: root, source: source, parameters: parameters, storage: storage, context: context)
+        // An upload for another version of the same root must not be resumed.
+        let version = parameters.pin.version.number.map { [parameters.pin.name, "\($0)"] } ?? []
+        let options = storage.queryItems.map { QueryString.encode([$0]) }
+        return SourceUpload(
+            RemoteDAG(root, from: source), parameters,
+            identity: ["mirror", client.addressList, "\(root)"] + version + options, in: context)
     }
 
     private func isUnavailable(_ root: CID) async throws -> Bool {
@@ -173,8 +176,7 @@ struct MirrorDestination {
     }
 
     func retrying<Value>(_ request: () async throws -> Value) async throws -> Value {
-        var retries = context.retries
-        return try await retries.run(request)
+        try await context.retrying(request)
     }
 
     private func address(of copy: MirroredPin) -> DatasetAddress {

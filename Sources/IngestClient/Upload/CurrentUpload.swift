@@ -1,3 +1,4 @@
+import Multiformats
 import PosixIO
 
 /// The upload that has the stored shards of a source, and the resume state that leads to it.
@@ -10,22 +11,32 @@ final class CurrentUpload: @unchecked Sendable {
     /// Locked against other processes. `nil` if a rerun could not find the upload.
     private(set) var state: SavedUploads?
     private(set) var id: String?
-    /// Whether it leads streams or continues another upload, so that no offset ties it to its source.
+    /// What was last saved or loaded.
+    private var saved: SavedUpload?
+    /// Whether it leads streams or continues another upload.
     private(set) var hasOtherWriters = false
 
+    /// - Parameter identity: Empty if no rerun could read the same source.
     init(_ identity: [String], in context: UploadContext) {
-        self.identity = identity
+        self.identity = context.isResumable ? identity : []
         self.context = context
     }
 
     /// What an earlier attempt or process has saved.
     func load() throws -> SavedUpload? {
         if SavedUploads.exists(identity) { try lockState() }
-        return try state?.load()
+        saved = try state?.load()
+        return saved
+    }
+
+    /// The source's root, if this client has sent it to that upload for its commit.
+    func root(sentTo upload: String) throws -> CID? {
+        try saved?.upload == upload ? saved?.root.map { try CID($0) } : nil
     }
 
     /// Call it before an upload opens, so that a concurrent command fails without opening one.
     func lockState() throws {
+        guard !identity.isEmpty else { return }
         do {
             state = try state ?? SavedUploads(identity)
         } catch let error as IOError {
@@ -43,10 +54,15 @@ final class CurrentUpload: @unchecked Sendable {
     }
 
     /// Lets a rerun find the current upload, if the state is locked.
-    func save(_ saved: SavedUpload, base: BaseBlocks? = nil, inherited: BaseBlocks? = nil) throws {
+    ///
+    /// - Parameter root: What that upload commits.
+    func save(root: CID? = nil) throws {
+        guard let id else { preconditionFailure("no upload is open") }
+        let upload = SavedUpload(upload: id, root: root?.description)
+        saved = upload
         do {
-            try state?.save(saved, base: base, inherited: inherited)
-            if let id { try state?.saveOrigin(of: id, identity, context.client) }
+            try state?.save(upload)
+            try state?.saveOrigin(of: id, identity, context.client)
         } catch let error as IOError {
             warn(of: error)
             state = nil
@@ -68,6 +84,7 @@ final class CurrentUpload: @unchecked Sendable {
         leases.stop()
         state = nil
         id = nil
+        saved = nil
         hasOtherWriters = false
     }
 

@@ -1,18 +1,5 @@
 import FileImport
-import Importer
 import IngestAPI
-import Multiformats
-import Unpacking
-
-/// The upload of an earlier process cannot be resumed at its offset.
-struct UploadOutdated: Error, CustomStringConvertible {
-    let description: String
-}
-
-/// Unused shards hold the space that an upload needs, and the service cannot release only those.
-struct UploadBlocked: Error, CustomStringConvertible {
-    var description: String { "shards that are no longer needed hold the space for the rest" }
-}
 
 /// What has stopped an attempt of an upload, once its requests have used up their `Retries`.
 enum FailureKind: CaseIterable, Sendable {
@@ -22,8 +9,8 @@ enum FailureKind: CaseIterable, Sendable {
     /// A request has found its upload, or one of the streams, complete or aborted.
     case uploadEnded
     case sourceChanged
-    /// The same bytes can never be imported, as with a corrupt archive.
-    case sourceInvalid
+    /// The other cluster no longer has the mirrored root.
+    case sourceGone
     case blockMissing
     case baseRemoved
     case datasetGone
@@ -31,26 +18,21 @@ enum FailureKind: CaseIterable, Sendable {
     case conflict
     /// The cluster's space or the owner's quota.
     case noSpace
-    /// See `UploadOutdated`.
-    case outdated
-    /// See `UploadBlocked`.
-    case blocked
     /// It was refused for its size, and the command now has other options.
     case superseded
     /// Any other permanent refusal, or a root that differs from the client's.
     case rejected
-    /// An interrupt, an outage, a token or a local error, which says nothing about the upload.
+    /// An interrupt, an outage, a token or an error of the source, which says nothing about the upload.
     case interrupted
 
     init(_ error: any Error) {
         switch error {
         case is UploadStranded: self = .coordinatorLost
-        case is UploadOutdated: self = .outdated
-        case is UploadBlocked: self = .blocked
-        case is FileChanged, is SourceChanged: self = .sourceChanged
-        case is FileOfUnknownSize, is CARError, is UnpackError, ImportError.pathConflict,
-            ImportError.hardLinkWithoutFile:
-            self = .sourceInvalid
+        case is FileChanged: self = .sourceChanged
+        case let error as MirrorSourceError:
+            self = error.cause.endsUpload ? .sourceGone : .interrupted
+        // A corrupt block comes from the source of a mirror, where repair may restore it.
+        case VerificationError.wrongBytes: self = .interrupted
         case is VerificationError: self = .rejected
         case let error as ClientError: self.init(refusal: error)
         default: self = .interrupted

@@ -2,7 +2,6 @@ import Glibc
 import IngestAPI
 import Multiformats
 import ShardPlanner
-import Synchronization
 
 /// An upload cannot be resumed, but another one can continue with its sealed shards (RFC 0040).
 struct UploadStranded: Error, CustomStringConvertible {
@@ -17,11 +16,10 @@ struct UploadStranded: Error, CustomStringConvertible {
 struct Predecessor: @unchecked Sendable {
     let upload: String
     var shardCount = 0
-    /// The blocks in its sealed shards, for a source whose leaves can be omitted.
-    var blocks: BaseBlocks?
+    /// The blocks in its sealed shards.
+    let blocks: BaseBlocks
     /// Whether further streams can join it.
     var isJoinable = false
-    var sealedByteCount = 0
     /// Otherwise its successor takes only the shards, and is admitted as a new upload.
     var passesOnTerms = true
 }
@@ -42,6 +40,9 @@ struct CoordinatorWait {
 
     /// - Parameter patience: How long the client retries without progress.
     init(patience: Duration, canContinue: Bool) { limit = canContinue ? patience / 2 : nil }
+
+    /// Whether the next `check` begins a wait that has an end.
+    var isAboutToBegin: Bool { limit != nil && start == nil }
 
     /// - Returns: The transient error to wait after.
     /// - Throws: `UploadStranded` once the wait is over.
@@ -99,30 +100,12 @@ extension UploadContext {
         }
     }
 
-    /// Returns once the upload has a coordinator, or has ended.
-    ///
-    /// - Throws: `UploadStranded`.
-    func awaitCoordinator(of upload: String) async throws {
-        var (retries, wait) = (
-            retries, CoordinatorWait(patience: retries.patience, canContinue: true)
-        )
-        try await retries.run {
-            if let status = try await client.uploadIfKnown(upload), status.isStranded {
-                throw try wait.check(status)
-            }
-        }
-    }
-
     /// The open upload that has the shards of this one; `nil` if it has been committed or aborted.
     ///
     /// Its streams are sealed first, so that all the blocks that they have acknowledged count.
     ///
-    /// - Parameters:
-    ///   - listsBlocks: Whether the source can omit stored leaves.
-    ///   - isRerun: An earlier process has left the upload, rather than a failure in this one.
-    func predecessor(_ upload: String, listsBlocks: Bool, isRerun: Bool = false) async throws
-        -> Predecessor?
-    {
+    /// - Parameter isRerun: An earlier process has left the upload, not a failure in this one.
+    func predecessor(_ upload: String, isRerun: Bool) async throws -> Predecessor? {
         var wait = CoordinatorWait(patience: retries.patience, canContinue: true)
         return try await retrying {
             var status = try await client.newestUpload(after: upload)
@@ -131,18 +114,17 @@ extension UploadContext {
                 status = try await client.uploadIfKnown(open.id)
             }
             guard let status, status.state == .open || status.waiting != nil else { return nil }
-            var found = Predecessor(upload: status.id, shardCount: status.shardsSealed)
-            found.sealedByteCount = Int(clamping: status.sealedBytes ?? 0)
-            found.isJoinable = status.waiting == nil
+            let blocks: BaseBlocks
             do {
-                if listsBlocks {
-                    found.blocks = try await .sealed(
-                        in: status.id, client, scratch: workshop.scratch
-                    ) { try wait.checkShards(of: status.id, offlineByteCount: $0) }
+                blocks = try await .sealed(in: status.id, client, scratch: workshop.scratch) {
+                    try wait.checkShards(of: status.id, offlineByteCount: $0)
                 }
             } catch let error as ClientError where error.hasEndedPredecessor {
                 return nil
             }
+            let found = Predecessor(
+                upload: status.id, shardCount: status.shardsSealed, blocks: blocks,
+                isJoinable: status.waiting == nil)
             let stored = ByteCountText.text(Int(clamping: status.sealedBytes ?? 0))
             let verb = isRerun && found.isJoinable ? "resuming" : "continuing"
             notify("\(verb) upload \(status.id) through \(client.address); \(stored) are stored")
@@ -156,7 +138,7 @@ extension UploadContext {
             for id in streams {
                 group.addTask {
                     do {
-                        try await UploadStream(self, client: client, resuming: id).seal()
+                        try await UploadStream(self, sealing: id).seal()
                     } catch
                         where error is UploadStranded || (error as? ClientError)?.endsUpload == true
                     {
@@ -194,21 +176,4 @@ extension ServiceClient {
             return nil
         }
     }
-}
-
-/// Reports each entry once, although a handover walks the source again.
-final class EntryReport: Sendable {
-    private let counts = Mutex((seen: 0, reported: 0))
-
-    /// Whether the next entry of the current walk is new.
-    func admit() -> Bool {
-        counts.withLock { counts in
-            counts.seen += 1
-            defer { counts.reported = max(counts.reported, counts.seen) }
-            return counts.seen > counts.reported
-        }
-    }
-
-    /// - Parameter isChanged: The source has changed, so all entries are reported again.
-    func beginWalk(isChanged: Bool) { counts.withLock { $0 = (0, isChanged ? 0 : $0.reported) } }
 }

@@ -23,11 +23,10 @@ final class RequestSizeLimit: Sendable {
 
     /// Lowers the limit to the largest power of two below a rejected size.
     ///
-    /// - Parameter rejected: `nil` for a request of unknown length.
     /// - Returns: `false` when a smaller request is not worth trying.
-    func lower(below rejected: UInt64?) -> Bool {
-        var next = StreamBody.byteLimit
-        while let rejected, next >= rejected, next >= Self.smallest { next /= 2 }
+    func lower(below rejected: UInt64) -> Bool {
+        var next: UInt64 = 1 << 30
+        while next >= rejected, next >= Self.smallest { next /= 2 }
         guard next >= Self.smallest else { return false }
         state.withLock { $0.byteCount = min(next, $0.byteCount ?? next) }
         return true

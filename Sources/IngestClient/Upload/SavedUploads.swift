@@ -1,8 +1,15 @@
 import FileImport
 import IngestAPI
-import Multiformats
 import PosixIO
-import Spill
+
+/// An upload that is open at a service, as this machine remembers it.
+struct SavedUpload: Codable, Equatable {
+    var upload: String
+    /// The source's root, if that upload commits it. The service reports only the dataset's.
+    var root: String?
+    /// For an upload that was refused for its size, a hash of its command.
+    var fingerprints: [UInt64]?
+}
 
 /// Remembers uploads that are open, one directory for each source with its options and service, below
 /// `$XDG_STATE_HOME/ingest-cli/uploads`. One process at a time has such a directory.
@@ -12,10 +19,7 @@ final class SavedUploads: Sendable {
     private let directory: String
     private let lock: DirectoryLock
     private var path: String { directory + "/upload.json" }
-    private var blocksPath: String { directory + "/base-blocks" }
-    private var inheritedPath: String { directory + "/inherited-blocks" }
     private var originPath: String { directory + "/origin" }
-    var sectionsPath: String { directory + "/sections" }
 
     /// - Parameter words: What makes two adds the same.
     /// - Throws: `SourceError` when another process is at the same add; `IOError` when nothing can be
@@ -80,59 +84,32 @@ final class SavedUploads: Sendable {
         try StateFile.path("uploads", for: words)
     }
 
-    /// The predecessor of a saved upload, with the blocks that the upload omits; `nil` if they are lost.
-    func loadPredecessor(_ upload: String, hasBlocks: Bool, scratch: any ScratchSpace)
-        -> Predecessor?
-    {
-        guard hasBlocks else { return Predecessor(upload: upload) }
-        let blocks = BaseBlocks.none(scratch: scratch)
-        return (try? blocks.load(from: inheritedPath)).map {
-            Predecessor(upload: upload, blocks: blocks)
-        }
-    }
-
-    /// - Returns: `nil` if the list is lost, so that the upload cannot be resumed.
-    func loadBlocks(of base: SavedUpload.Base, scratch: any ScratchSpace) -> BaseBlocks? {
-        do {
-            let blocks = BaseBlocks(
-                root: try CID(base.root), isComplete: base.isComplete, scratch: scratch)
-            try blocks.load(from: blocksPath)
-            return blocks
-        } catch {
-            return nil
-        }
-    }
-
     /// - Returns: `nil` when none is open, or when what is there is not ours.
     func load() throws -> SavedUpload? {
         guard try FileSystem.loadStatus(path) != nil else { return nil }
         // Written by another version: nothing to go on from.
-        return try? JSONBody.decode(
+        let saved = try? JSONBody.decode(
             SavedUpload.self, from: FileSystem.loadFile(path, byteLimit: Self.fileByteLimit))
+        return saved?.upload.isEmpty == false ? saved : nil
     }
 
-    func save(_ upload: SavedUpload, base: BaseBlocks? = nil, inherited: BaseBlocks? = nil) throws {
-        try inherited?.save(to: inheritedPath)
-        try base?.save(to: blocksPath)
+    func save(_ upload: SavedUpload) throws {
         try FileSystem.saveFile(path, try JSONBody.encode(upload), permissions: 0o600)
-    }
-
-    /// Forgets the upload and keeps the lock.
-    func clear() throws {
-        try FileSystem.removeFile(path)
-        for list in [blocksPath, inheritedPath, originPath] { try FileSystem.removeFile(list) }
-        try FileSystem.removeFile(sectionsPath)
     }
 
     /// There is nothing to go on with any more.
     func remove() throws {
         guard try FileSystem.loadStatus(directory) != nil else { return }
-        try clear()
-        try FileSystem.removeFile(directory + "/lock")
+        let names = try FileSystem.loadNames(ifPresent: directory)
+        // The lock goes last. NFS gives an open file that was removed a name with a dot.
+        for name in names.filter({ $0 != "lock" && !$0.hasPrefix(".") }) + ["lock"] {
+            try FileSystem.removeFile("\(directory)/\(name)")
+        }
         do {
             try FileSystem.removeDirectory(directory)
-        } catch  where error.isAlreadyThere {
+        } catch {
             // NFS keeps what is open under another name; this directory is used again for the same source.
+            guard error.isAlreadyThere else { throw error }
         }
     }
 }

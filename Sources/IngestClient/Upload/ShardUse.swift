@@ -35,12 +35,12 @@ struct ShardUse: Equatable {
 }
 
 extension ServiceClient {
-    /// - Returns: `nil` if the service cannot release single shards.
-    func shardUses(of upload: String, needing needed: BaseBlocks) async throws -> [ShardUse]? {
+    func shardUses(of upload: String, needing needed: BaseBlocks) async throws -> [ShardUse] {
         let path = APIPath.upload(escaped(upload)) + "/blocks"
         let response = try await execute(request(.GET, path, Self.items(["by-shard": "true"])))
         guard response.headers.first(name: "Content-Type") == ShardListing.contentType else {
-            return nil
+            throw ClientError.notUnderstood(
+                address: address, what: "the list of an upload's shards")
         }
         var shards: [ShardUse] = []
         var unread: ArraySlice<UInt8> = []

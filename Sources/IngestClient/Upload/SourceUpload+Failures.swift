@@ -11,7 +11,7 @@ struct AttemptHistory: Sendable {
     var mayHaveUnusedShards = false
     /// The streams that were open when the last attempt failed.
     var failedStreamCount = 0
-    var streamedByteCount = 0
+    var sentByteCount = 0
     /// The successors of these uploads are admitted as new ones.
     var uploadsWithOldTerms: Set<String> = []
 }
@@ -21,9 +21,12 @@ extension SourceUpload {
     /// - Returns: The step that the next attempt begins with.
     /// - Throws: The error to report, if there is no further attempt.
     mutating func handle(_ error: any Error) async throws -> UploadStep {
+        // The client has verified every block, so the service's advice about a CAR does not apply.
+        let isCorrupted = (error as? ClientError)?.cause.contains("archive does not match its CID")
+        let error = isCorrupted == true ? VerificationError.corruptedInTransit : error
         let failure = FailureKind(error)
         let (upload, abortError) = await examineUpload(after: failure)
-        let step = UploadStep.next(after: failure, in: await situation(after: failure, upload))
+        let step = UploadStep.next(after: failure, in: situation(upload))
         if step.aborts, let id = current.id { await abort(id) }
         switch step {
         case .fail, .abortAndFail:
@@ -48,7 +51,7 @@ extension SourceUpload {
             context.streamCount = 1
             try await findPredecessor()
         case .releaseUnusedShards: try await releaseUnusedShards()
-        case .startOver, .abortAndStartOver, .abortAndFail, .leaveOpen, .fail:
+        case .startOver, .abortAndFail, .leaveOpen, .fail:
             current.forget()
             history.mayHaveUnusedShards = false
         }
@@ -80,34 +83,25 @@ extension SourceUpload {
         }
     }
 
-    private func situation(after failure: FailureKind, _ upload: UploadSituation.Upload) async
-        -> UploadSituation
-    {
-        let isReadOnce = !context.isResumable || input.stream != nil
-        var situation = UploadSituation(
-            source: isReadOnce ? .readOnce : isPlannable ? .files : .archive, upload: upload)
-        situation.canReuseShards = current.hasOtherWriters
-        if !current.hasOtherWriters, isPlannable, upload == .open, failure != .interrupted {
-            // While the service cannot be asked, keeping the upload loses nothing.
-            situation.canReuseShards = (try? await context.supportsStreams()) ?? true
-        }
+    private func situation(_ upload: UploadSituation.Upload) -> UploadSituation {
+        var situation = UploadSituation(source: source.kind, upload: upload)
         situation.isSaved = current.state != nil
+        situation.hasPlan = keptPlan != nil
         situation.hasDefaultBase = context.base == .newestVersion
+        situation.hasListedAgain = history.hasBaseChanged
         situation.hasSeveralStreams = history.failedStreamCount > 1
         situation.mayHaveUnusedShards = history.mayHaveUnusedShards && current.hasOtherWriters
-        situation.mayRetry = history.retryCount < AttemptHistory.retryLimit
+        situation.mayRetry = context.isResumable && history.retryCount < AttemptHistory.retryLimit
         return situation
     }
 
     /// Keeps the next attempt from meeting the same failure.
     private mutating func learn(from failure: FailureKind, _ error: any Error) {
-        report.beginWalk(isChanged: failure == .sourceChanged)
         history.failedStreamCount = 0
         if failure != .coordinatorLost { history.retryCount += 1 }
         switch failure {
         case .sourceChanged:
-            if let change = error as? FileChanged { live.noteChange(change) }
-            input.live = live
+            source.noteChange(error as? FileChanged)
             history.mayHaveUnusedShards = true
         case .blockMissing, .baseRemoved:
             // A continued upload may have lost one of its inherited shards instead.
@@ -123,9 +117,7 @@ extension SourceUpload {
         let continues = step == .continueUpload
         switch failure {
         case .sourceChanged:
-            let what =
-                (error as? FileChanged).map { "\($0.path) changed" }
-                ?? (error as? SourceChanged)?.what
+            let what = (error as? FileChanged).map { "\($0.path) changed" }
             let verb = continues ? "reading the source again" : "starting over"
             return "\(verb) because the source changed: \(what ?? "")"
         case .blockMissing, .baseRemoved:
@@ -133,9 +125,6 @@ extension SourceUpload {
                 continues
                 ? "listing the stored blocks again" : "starting over because the base changed"
             return "\(verb): \((error as? ClientError)?.cause ?? "")"
-        case .outdated, .blocked:
-            let abort = step.aborts ? "aborting upload \(current.id ?? "") and " : ""
-            return continues ? "\(error)" : "\(abort)starting over because \(error)"
         case .shardsLost: return "disks have failed during the upload; sending their shards again"
         case .noSpace where step == .releaseUnusedShards:
             return "space or quota is short; looking for stored shards that are no longer needed"

@@ -10,13 +10,13 @@ extension SourceUpload {
             let place = [
                 client.addressList, parameters.pin.name, parameters.target?.path.description ?? "",
             ]
-            return try ["refused"] + place + input.absolutePaths()
+            return try ["refused"] + place + source.locations()
         }
     }
 
     func noteRefusal(of upload: String) {
         do {
-            try SavedUploads(subject).save(.refusal(upload: upload, fingerprint: fingerprint))
+            try SavedUploads(subject).save(SavedUpload(upload: upload, fingerprints: [fingerprint]))
         } catch {
             context.notify(
                 "cannot save the resume state, so abort upload \(upload) before a rerun with other options: \(error)"
@@ -27,10 +27,11 @@ extension SourceUpload {
     func replaceRefusedUpload() async throws {
         guard !identity.isEmpty, try SavedUploads.exists(subject) else { return }
         let state = try SavedUploads(subject)
-        let situation = UploadSituation(source: isPlannable ? .files : .archive, upload: .open)
-        if case .refusal(let upload, let refused) = try state.load(), refused != fingerprint,
+        let situation = UploadSituation(source: source.kind, upload: .open)
+        if let refused = try state.load(), refused.fingerprints != [fingerprint],
             UploadStep.next(after: .superseded, in: situation).aborts
         {
+            let upload = refused.upload
             context.notify(
                 "aborting the refused upload \(upload), because the options have changed")
             await abort(upload)
@@ -39,8 +40,6 @@ extension SourceUpload {
     }
 
     /// Hashes the rest of the source to learn which stored shards it still needs, and releases others.
-    ///
-    /// - Throws: `UploadBlocked`.
     mutating func releaseUnusedShards() async throws {
         history.mayHaveUnusedShards = false
         try await findPredecessor()
@@ -49,18 +48,13 @@ extension SourceUpload {
         history.uploadsWithOldTerms.insert(stored.upload)
         predecessor?.passesOnTerms = false
         let needed = BaseBlocks.none(scratch: context.workshop.scratch)
-        let base = try await findBase()?.blocks ?? .none(scratch: context.workshop.scratch)
-        let plan = try await makePlan(base, cache: makeCache(), needed: needed)
-        report.beginWalk(isChanged: false)
+        let filter = try await makeFilter(findBase())
+        filter.neededInherited = needed
+        let plan = try await planWithoutSending(filter)
         let shards = try await context.retrying { [client] in
             try await client.shardUses(of: stored.upload, needing: needed)
         }
-        guard let shards else {
-            // The whole upload would fit into the space that its shards take now.
-            if plan.summary.storedByteCount <= stored.sealedByteCount { throw UploadBlocked() }
-            return
-        }
-        let unused = ShardUse.toRelease(shards, missingByteCount: Int(clamping: plan.bodyByteCount))
+        let unused = ShardUse.toRelease(shards, missingByteCount: plan.carByteCount)
         guard !unused.isEmpty else { return }
         context.notify(
             "releasing \(unused.count.counting("shard")) with data that the source no longer has")

@@ -4,26 +4,18 @@ import Multiformats
 
 /// Picks up what an earlier process or attempt has stored.
 extension SourceUpload {
-    /// Any other source is sent again, and the service does not store it twice.
-    private var omitsStoredLeaves: Bool { isPlannable || isArchive }
-
-    /// Completes a saved body, or makes a saved group the predecessor.
+    /// Makes an earlier upload the predecessor, or reports its result if it was committed.
     ///
     /// - Returns: `nil` if the source still has to be sent.
-    mutating func resumeSavedUpload() async throws -> Outcome? {
-        guard context.isResumable, input.stream == nil else { return nil }
-        switch try current.load() {
-        case .group(let leader):
-            try await adoptSaved(leader, hasOtherWriters: true)
+    mutating func resumeEarlierUpload() async throws -> Outcome? {
+        guard let id = try current.id ?? current.load()?.upload else { return nil }
+        let status = try await adoptEarlier(id)
+        if let status, status.state == .committed {
+            if let outcome = try await result(of: status) { return outcome }
+        } else {
             try await findPredecessor(isRerun: true)
             guard predecessor == nil else { return nil }
-            context.notify("starting over because upload \(leader) no longer exists")
-        case .body(let saved):
-            try await adoptSaved(saved.upload, hasOtherWriters: saved.predecessor != nil)
-            try await context.awaitCoordinator(of: saved.upload)
-            if let outcome = try await resume(saved) { return outcome }
-            report.beginWalk(isChanged: false)
-        case .refusal, .mirror, nil: break
+            context.notify("starting over because upload \(id) no longer exists")
         }
         current.forget()
         history.mayHaveUnusedShards = false
@@ -33,124 +25,99 @@ extension SourceUpload {
     /// Makes the current upload the predecessor, unless it has ended.
     mutating func findPredecessor(isRerun: Bool = false) async throws {
         guard let id = current.id else { return }
-        predecessor = try await context.predecessor(
-            id, listsBlocks: omitsStoredLeaves, isRerun: isRerun)
+        predecessor = try await context.predecessor(id, isRerun: isRerun)
         guard let found = predecessor?.upload else { return }
         current.adopt(found, hasOtherWriters: true)
         predecessor?.passesOnTerms = !history.uploadsWithOldTerms.contains(found)
     }
 
+    /// Aborts what an earlier process has left for a source that needs no upload any more.
+    func discardEarlierUpload() async throws {
+        defer { current.close() }
+        guard let id = try current.load()?.upload else { return }
+        if let status = try await client.newestUpload(after: id), status.state == .open {
+            try await client.abortUpload(status.id)
+        }
+        current.forget()
+    }
+
     /// A new command has resolved the name again, and does not follow the upload to another dataset.
-    private mutating func adoptSaved(_ upload: String, hasOtherWriters: Bool) async throws {
-        current.adopt(upload, hasOtherWriters: hasOtherWriters)
-        history.mayHaveUnusedShards = true
+    ///
+    /// - Returns: The status of the upload, or of the one that has continued it.
+    private mutating func adoptEarlier(_ upload: String) async throws -> UploadStatus? {
+        current.adopt(upload, hasOtherWriters: true)
+        // The blocks of a mirrored root never change.
+        history.mayHaveUnusedShards = source.kind != .mirror
         let status = try await context.retrying { [client] in
             try await client.newestUpload(after: upload)
         }
-        guard let status, let dataset = status.datasetID, dataset != parameters.datasetID else {
-            return
+        // A mirror knows its dataset only by name.
+        if let status, let dataset = status.datasetID, dataset != parameters.datasetID,
+            source.kind != .mirror
+        {
+            history.uploadsWithOldTerms.formUnion([upload, status.id])
+            context.notify(
+                "'\(parameters.pin.name)' is no longer the dataset that upload \(upload) was for, "
+                    + "so this is a new upload")
         }
-        history.uploadsWithOldTerms.formUnion([upload, status.id])
-        context.notify(
-            "'\(parameters.pin.name)' is no longer the dataset that upload \(upload) was for, so "
-                + "this is a new upload")
+        return status
     }
 
-    /// Resumes a body with the base that it had.
+    /// The outcome of a commit whose response no process has received. Sending the source again could
+    /// undo a later write.
     ///
-    /// - Returns: `nil` if its upload or its result is gone.
-    private func resume(_ saved: SavedUpload.Body) async throws -> Outcome? {
-        guard !history.uploadsWithOldTerms.contains(saved.upload) else {
-            throw UploadOutdated(description: "the dataset changed")
-        }
-        let upload = try await restore(saved)
-        guard let manifest = try upload.makeManifest() else {
-            throw UploadOutdated(description: "the source changed: it is compressed now")
-        }
-        let old = SourceManifest(bodyByteCount: saved.byteCount, fingerprints: saved.fingerprints)
-        let change: String? =
-            if upload.plan == nil {
-                try input.firstChange(since: old, now: manifest)?.what
-            } else {
-                old.fingerprints == manifest.fingerprints ? nil : "its new blocks differ"
-            }
-        if let change { throw UploadOutdated(description: "the source changed: \(change)") }
-        if let obstacle = try await context.retrying({ try await obstacle(toResuming: saved) }) {
-            context.notify("starting over because \(obstacle)")
+    /// - Returns: `nil` if the result is gone, or the source is not what was committed.
+    private func result(of status: UploadStatus) async throws -> Outcome? {
+        // A mirror has compared both sides before it began.
+        guard source.kind != .mirror, !history.uploadsWithOldTerms.contains(status.id),
+            let root = try await context.retrying({ try await storedRoot(of: status) })
+        else { return nil }
+        let plan = if let keptPlan { keptPlan } else { try await planAgain(committedAs: root) }
+        guard plan.root.cid.asV1 == root.asV1 else {
+            context.notify("starting over because the source changed after upload \(status.id)")
+            source.noteChange(nil)
             return nil
         }
-        return try await upload.sendResumably(manifest, resuming: saved)
+        context.notify("upload \(status.id) is complete")
+        var response = AddedOutput(name: "", cid: root.description)
+        try await completeLostResponse(&response, of: status.id, entry: root)
+        current.forget()
+        var outcome = try outcome(of: plan, response, sentByteCount: 0)
+        outcome.version = nil
+        return outcome
     }
 
-    /// The upload that produces the saved body from an unchanged source.
-    private func restore(_ saved: SavedUpload.Body) async throws -> SourceUpload {
+    /// With the committed content as its base, the plan reads only the files that have changed.
+    private func planAgain(committedAs root: CID) async throws -> VersionPlan {
         var upload = self
-        let scratch = context.workshop.scratch
-        if let earlier = saved.predecessor {
-            upload.predecessor = current.state?.loadPredecessor(
-                earlier, hasBlocks: omitsStoredLeaves, scratch: scratch)
-            if upload.predecessor == nil {
-                throw UploadOutdated(description: "its resume state is incomplete")
-            }
-        }
-        guard let earlier = saved.base else {
-            if !isPlannable { try await upload.leaveComparisonToService() }
-            return upload
-        }
-        guard let base = current.state?.loadBlocks(of: earlier, scratch: scratch),
-            context.base != .disabled || base.isNone
-        else { throw UploadOutdated(description: "its base is no longer used") }
-        return upload.partial(try await upload.makePlan(base, cache: makeCache()))
+        let isVersion = parameters.target != nil || !parameters.pin.name.isEmpty
+        upload.context.base = isVersion ? .newestVersion : .root(root.description)
+        return try await upload.planWithoutSending(upload.makeFilter(upload.findBase()))
     }
 
-    private func obstacle(toResuming saved: SavedUpload.Body) async throws -> String? {
-        let id = saved.upload
-        do {
-            if try await isUnreadable(client.upload(id)) {
-                return "the data of upload \(id) cannot be read"
-            }
-            switch try await client.position(of: id) {
-            case .complete(let root):
-                guard try await isStored(root, by: id) else {
-                    return "the result of upload \(id) has been removed or replaced"
-                }
-                context.notify("upload \(id) is complete")
-            case .open(let offset):
-                context.notify("resuming upload \(id) from byte \(offset) of \(saved.byteCount)")
-            case .stranded: break
-            }
+    /// The root of a committed upload, if it is readable and still at this command's destination.
+    private func storedRoot(of status: UploadStatus) async throws -> CID? {
+        guard status.content ?? .readable == .readable else {
+            context.notify("starting over because the data of upload \(status.id) cannot be read")
             return nil
-        } catch ClientError.refused(let document) where [404, 410].contains(document.status) {
-            return "the previous upload no longer exists: \(document.message)"
         }
+        if let root = try current.root(sentTo: status.id) ?? status.root.map({ try CID($0) }),
+            try await isAtDestination(root, status)
+        {
+            return root
+        }
+        context.notify(
+            "starting over because the result of upload \(status.id) has been removed or replaced")
+        return nil
     }
 
-    private func isUnreadable(_ status: UploadStatus) async throws -> Bool {
-        if let content = status.content { return content != .readable }
-        guard let root = status.root else { return false }
-        // Releases up to 0.7.0 report only the health of a pinned root, and only with the read scope.
-        do {
-            return try await client.dataset(root).health == "unavailable"
-        } catch let error as ClientError where !error.isPassing {
-            return false
-        }
-    }
-
-    /// Whether what a complete upload has stored is still at this command's destination.
-    private func isStored(_ root: String, by upload: String) async throws -> Bool {
+    private func isAtDestination(_ root: CID, _ status: UploadStatus) async throws -> Bool {
         // A conditional put that is sent again would conflict with its own version.
-        if let target = parameters.target, parameters.pin.version.expectedVersion == nil {
-            let location = DatasetLocation(name: parameters.pin.name, path: target.path)
-            let found = try await client.editTarget(location, draft: target.draft).entry?.cid
-            return try found.map { try CID($0).asV1 } == CID(root).asV1
+        guard let target = parameters.target, parameters.pin.version.expectedVersion == nil else {
+            return status.isPinned == true
         }
-        if let isPinned = try await client.upload(upload).isPinned { return isPinned }
-        // Releases up to 0.6.0 tell only whether the root is pinned, and only with the read scope.
-        do {
-            _ = try await client.allocation(root, owner: nil)
-            return true
-        } catch ClientError.refused(let document) where [403, 404].contains(document.status) {
-            return false
-        }
+        let location = DatasetLocation(name: parameters.pin.name, path: target.path)
+        let found = try await client.editTarget(location, draft: target.draft).entry?.cid
+        return try found.map { try CID($0).asV1 } == root.asV1
     }
 }

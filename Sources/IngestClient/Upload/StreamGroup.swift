@@ -41,6 +41,7 @@ final class StreamGroup: LeafStreams {
     /// Clients begin at different addresses, so that their first streams do not meet on one peer.
     private let firstAddress: Int
     private let expectedByteCount: Int?
+    private let isReadOnce: Bool
     private var demand = StreamDemand(limit: 0)
     private var acknowledgedByteCount = 0
     /// The units that started before the first acknowledgement.
@@ -70,9 +71,11 @@ final class StreamGroup: LeafStreams {
     ///   - parameters: Those of a CAR without a base.
     ///   - stored: The blocks that earlier attempts have stored.
     ///   - expectedByteCount: The size of the leaves, if it is known.
+    ///   - isReadOnce: The leaves of a lost stream could not be sent again, so all streams use one
+    ///     server, and wait for it.
     init(
         _ context: UploadContext, _ parameters: AddParameters, stored: BaseBlocks,
-        expectedByteCount: Int?,
+        expectedByteCount: Int?, isReadOnce: Bool,
         openLeader: @escaping () async throws -> String
     ) {
         self.context = context
@@ -80,6 +83,7 @@ final class StreamGroup: LeafStreams {
         self.stored = stored
         self.openLeader = openLeader
         self.expectedByteCount = expectedByteCount
+        self.isReadOnce = isReadOnce
         unitByteCount = StreamUnit.fullByteCount
         firstAddress = Int.random(in: 0..<context.client.addressCount)
         let (stream, continuation) = AsyncStream.makeStream(of: Event.self)
@@ -90,11 +94,12 @@ final class StreamGroup: LeafStreams {
     deinit { sampler?.cancel() }
 
     var streamCount: Int { streams.count }
-    var worthwhileByteCount: Int { context.streamedByteCount }
+    var worthwhileByteCount: Int { UploadContext.streamedByteCount }
 
-    func open() async throws -> Bool {
-        if leader != nil { return true }
-        guard var limit = try await context.streamsPerUpload() else { return false }
+    func open() async throws {
+        guard leader == nil else { return }
+        let addressCount = isReadOnce ? 1 : context.client.addressCount
+        var limit = try await context.streamsPerUpload(addressCount: addressCount)
         if let total = expectedByteCount {
             // With an equal number of units each, all streams finish together.
             limit = max(1, min(limit, total / unitByteCount))
@@ -102,18 +107,14 @@ final class StreamGroup: LeafStreams {
             unitByteCount = total / (limit * roundCount)
         }
         demand = StreamDemand(
-            limit: limit, addressCount: context.client.addressCount,
-            rateLimit: context.pace?.bytesPerSecond)
+            limit: limit, addressCount: addressCount, rateLimit: context.pace?.bytesPerSecond)
         leader = try await openLeader()
-        sampler = Task { [inFlight, client = context.client] in
-            try await inFlight.run { await client.backlogByteCount }
-        }
-        return true
+        sampler = inFlight.startSampling(context.client)
     }
 
     func send(_ leaf: PlannedBlock, meter: ProgressMeter?) async throws {
         try stored.insert(leaf.cid)
-        sentByteCount += UInt64(leaf.section.byteCount)
+        sentByteCount += UInt64(leaf.sectionByteCount)
         filling.append(leaf, meter: meter)
         guard filling.byteCount >= unitByteCount else { return }
         waiting.append(exchange(&filling, with: StreamUnit()))
@@ -148,8 +149,7 @@ final class StreamGroup: LeafStreams {
             } else if counts.reports.load(ordering: .relaxed) > 0 {
                 try await awaitEvent()
             } else if streams.count < demand.streamCount {
-                let client = context.client.preferringAddress(firstAddress + streams.count)
-                let stream = UploadStream(context, client: client)
+                let stream = makeStream()
                 streams.append(stream)
                 counts.active.withLock { $0 += 1 }
                 start(stream)
@@ -159,6 +159,15 @@ final class StreamGroup: LeafStreams {
                 try await awaitEvent()
             }
         }
+    }
+
+    private func makeStream() -> UploadStream {
+        guard let leader else { preconditionFailure("the group is not open") }
+        let client =
+            isReadOnce
+            ? context.client : context.client.preferringAddress(firstAddress + streams.count)
+        return UploadStream(
+            context, client: client, joining: leader, parameters, canContinue: !isReadOnce)
     }
 
     private func watchFirstUnits() async throws {
@@ -176,18 +185,16 @@ final class StreamGroup: LeafStreams {
     }
 
     private func start(_ stream: UploadStream) {
-        guard let leader else { preconditionFailure("the group is not open") }
         let unit = waiting.removeFirst()
         let progress = unit.makeProgress()
         if acknowledgedByteCount == 0 { firstUnits.append(progress) }
         busyCount += 1
-        tasks[ObjectIdentifier(stream)] = Task { [parameters, counts, reports, inFlight] in
+        tasks[ObjectIdentifier(stream)] = Task { [counts, reports, inFlight] in
             inFlight.add(progress)
             defer { inFlight.remove(progress) }
             let event: Event
             do {
-                let isSent = try await stream.send(
-                    unit, progress, joining: leader, parameters, mayRetire: counts.retireOne)
+                let isSent = try await stream.send(unit, progress, mayRetire: counts.retireOne)
                 event = isSent ? .sent(stream, byteCount: unit.byteCount) : .retired(unit)
             } catch {
                 event = .failed(error)

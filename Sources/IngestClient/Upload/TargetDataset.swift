@@ -42,10 +42,8 @@ extension AddParameters {
 extension UploadContext {
     package func targetDataset(of pin: PinParameters) async throws -> TargetDataset {
         guard !pin.name.isEmpty else { return TargetDataset() }
-        var retries = self.retries
-        let request = { try await client.ownDataset(named: pin.name) }
         do {
-            let entry = isResumable ? try await retries.run(request) : try await request()
+            let entry = try await retrying { try await client.ownDataset(named: pin.name) }
             return TargetDataset(entry: entry)
         } catch let error as ClientError where !error.isPassing {
             // The upload itself reports errors of the address or the token.

@@ -5,8 +5,6 @@ import Multiformats
 /// Requests for the base. Each returns `nil` if the upload proceeds without one.
 extension UploadContext {
     /// - Parameter name: The name of the upload, for `UploadBase.newestVersion`.
-    func resolveBase(name: String) async throws -> CID? { try await describeBase(name: name)?.root }
-
     func describeBase(name: String) async throws -> (root: CID, isComplete: Bool)? {
         var (name, query) = (name, [QueryItem(name: "own", value: "true")])
         if case .root(let text, let owner) = base {

@@ -1,38 +1,51 @@
 import FileImport
 import PosixIO
+import ShardPlanner
 import Synchronization
 
 /// What the service has reported about streams, for all uploads of a command.
 final class StreamSupport: Sendable {
-    /// `nil` until it has been asked, and 0 if it has no streams.
+    /// The streams for each address; `nil` until the service has been asked.
     fileprivate let limit = Mutex<Int?>(nil)
 }
 
 extension UploadContext {
     /// An upload with fewer new bytes uses no streams, because it would fill only one.
-    var streamedByteCount: Int { 2 * StreamUnit.fullByteCount }
+    package static let streamedByteCount = 2 * StreamUnit.fullByteCount
+    /// Applies behind a proxy that hides the service's limit.
+    private static let assumedStreamLimit = 4
+    /// The most scratch space that a plan takes for each block.
+    private static let scratchByteCountPerBlock = 200
 
-    /// Whether an upload of this input would use streams, if the service supports them.
-    package func mayUseStreams(for input: AddInput, newByteCount: Int) -> Bool {
-        isResumable && input.stream == nil && input.archive == nil
-            && newByteCount >= streamedByteCount
-    }
-
-    func supportsStreams() async throws -> Bool { try await streamsPerUpload() != nil }
-
-    /// The most streams of one upload; `nil` if the service does not support streams.
-    func streamsPerUpload() async throws -> Int? {
-        var limit = streamSupport.limit.withLock(\.self)
-        if limit == nil {
-            let reported = try await retrying { try await client.streamLimit() } ?? 0
-            streamSupport.limit.withLock { $0 = reported }
-            limit = reported
-        }
-        guard let limit, limit > 0 else { return nil }
-        let offered = limit * client.addressCount
+    /// The most streams of one upload that uses so many addresses.
+    func streamsPerUpload(addressCount: Int) async throws -> Int {
+        if let streamCount { return streamCount }
+        let offered = try await streamLimit() * addressCount
         // The walk needs most of a low limit on open files.
         let descriptors = (OpenFileLimit.current - 16) / 8
         let units = MemoryBudget.automatic().byteCount / StreamUnit.fullByteCount
-        return streamCount ?? max(1, min(offered, descriptors, units, 64) / jobCount)
+        return max(1, min(offered, descriptors, units, 64) / jobCount)
+    }
+
+    func warnIfScratchIsShort(blockCount: Int) {
+        let directory = workshop.scratch.directory
+        let needed = min(blockCount, 1 << 50) * Self.scratchByteCountPerBlock
+        // A small plan stays in memory.
+        guard needed > 1 << 20 else { return }
+        // An unusable directory is reported when a file is needed there, which it may never be.
+        guard let free = try? FileSystem.loadSpace(directory).freeByteCount, needed > free else {
+            return
+        }
+        notify(
+            "warning: this upload needs about \(ByteCountText.text(needed)) of temporary files in "
+                + "\(directory), which has \(ByteCountText.text(free)) free; set TMPDIR to a larger "
+                + "local disk, or use larger blocks (--chunker size-1048576)")
+    }
+
+    private func streamLimit() async throws -> Int {
+        if let known = streamSupport.limit.withLock(\.self) { return known }
+        let limit = try await retrying { try await client.streamLimit() } ?? Self.assumedStreamLimit
+        streamSupport.limit.withLock { $0 = limit }
+        return limit
     }
 }

@@ -4,7 +4,7 @@ import FileImport
 package struct UploadContext: Sendable {
     package let client: ServiceClient
     package let workshop: ImportWorkshop
-    let retries: Retries
+    private(set) var retries: Retries
     let pace: SendPace?
     let sizeLimit: RequestSizeLimit
     let notify: NoticeHandler
@@ -13,8 +13,8 @@ package struct UploadContext: Sendable {
     package var streamCount: Int?
     /// The uploads that run concurrently, and share the default number of streams.
     package var jobCount = 1
-    /// When `false`, an upload is a single request without retries.
-    package var isResumable = true
+    /// Otherwise an upload ends with its first failure, and leaves nothing for a rerun.
+    private(set) var isResumable = true
     package var base = UploadBase.newestVersion
     /// Reads every file, even if the hash cache lists it as unchanged.
     package var rehashes = false
@@ -38,5 +38,16 @@ package struct UploadContext: Sendable {
             notify: notify)
         pace = bytesPerSecond.map { SendPace(bytesPerSecond: $0) }
         sizeLimit = RequestSizeLimit(notify: notify)
+    }
+
+    package mutating func disableResuming() {
+        isResumable = false
+        retries.patience = .zero
+    }
+
+    /// Repeats a request that changes nothing after transient failures.
+    func retrying<Value>(_ request: () async throws -> Value) async throws -> Value {
+        var retries = self.retries
+        return try await retries.run(request)
     }
 }

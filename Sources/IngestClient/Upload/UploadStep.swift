@@ -1,14 +1,14 @@
 /// What is known about an upload when an attempt has failed.
 struct UploadSituation: Sendable {
     enum Source: CaseIterable, Sendable {
-        /// Files and directories, of which only the missing blocks are sent.
+        /// Files and directories, which may change while they are read.
         case files
-        /// An archive or a CAR file, which can be sent again.
+        /// A tar, zip or CAR file.
         case archive
         /// A root in another cluster.
         case mirror
-        /// A pipe, a command's output, or any source with `--resume never`.
-        case readOnce
+        /// A pipe or a command's output, which can be read only once.
+        case pipe
     }
 
     /// The upload that has the stored shards.
@@ -18,12 +18,14 @@ struct UploadSituation: Sendable {
 
     var source: Source
     var upload: Upload
-    /// Whether another upload could use the stored shards, even with other content.
-    var canReuseShards = false
     /// Whether a rerun would find the upload.
     var isSaved = false
+    /// Whether a pipe has been read to its end, so that only its commit remains.
+    var hasPlan = false
     /// Whether the client has chosen the base, and may therefore choose another.
     var hasDefaultBase = false
+    /// Whether an attempt has already listed the stored blocks again, because one was missing.
+    var hasListedAgain = false
     var hasSeveralStreams = false
     /// Whether shards were stored for an earlier state of the source.
     var mayHaveUnusedShards = false
@@ -38,8 +40,6 @@ enum UploadStep: Equatable, Sendable {
         case notSaved
         /// The same command can never commit it.
         case cannotCommit
-        /// No upload of the source in its present state could use the shards.
-        case cannotReuse
         /// Its shards hold the space that the command needs.
         case holdsSpace
     }
@@ -50,7 +50,6 @@ enum UploadStep: Equatable, Sendable {
     case continueUpload
     case continueWithOneStream
     case releaseUnusedShards
-    case abortAndStartOver(AbortReason)
     case abortAndFail(AbortReason)
     /// Fails, and keeps the upload for a rerun.
     case leaveOpen
@@ -60,65 +59,50 @@ enum UploadStep: Equatable, Sendable {
     static func next(after failure: FailureKind, in situation: UploadSituation) -> UploadStep {
         let retries = helpsToRetry(after: failure, in: situation)
         switch situation.upload {
-        case .open: return next(withOpenUploadAfter: failure, in: situation, retries: retries)
+        case .open:
+            return retries ? .continueUpload : next(withOpenUploadAfter: failure, in: situation)
         case .notOpened, .aborted:
-            // An upload that an operator has aborted must stay aborted, unless a mirror has found it so.
+            // An upload that an operator has aborted must stay aborted.
             let isFinal =
-                [.uploadEnded, .shardsLost].contains(failure) && situation.source != .mirror
+                [.uploadEnded, .shardsLost].contains(failure) || situation.source == .pipe
             return retries && !isFinal ? .startOver : .fail
         case .committed:
             // The next attempt reports the result. Sending it again could undo a later write.
-            if failure == .uploadEnded, retries { return .continueUpload }
-            return failure == .outdated && retries ? .startOver : .fail
+            return failure == .uploadEnded && retries ? .continueUpload : .fail
         }
     }
 
     private static func next(
-        withOpenUploadAfter failure: FailureKind, in situation: UploadSituation, retries: Bool
+        withOpenUploadAfter failure: FailureKind, in situation: UploadSituation
     ) -> UploadStep {
-        if let reason = abortReason(for: failure, in: situation) {
-            return retries ? .abortAndStartOver(reason) : .abortAndFail(reason)
-        }
-        if retries { return .continueUpload }
-        if failure == .noSpace, situation.source == .files, situation.canReuseShards {
+        switch failure {
+        case .conflict, .sourceGone: return .abortAndFail(.cannotCommit)
+        case .superseded: return .abortAndFail(.holdsSpace)
+        case .noSpace where situation.source != .pipe && situation.mayRetry:
             if situation.mayHaveUnusedShards { return .releaseUnusedShards }
             if situation.hasSeveralStreams { return .continueWithOneStream }
+        default: break
         }
         return situation.isSaved ? .leaveOpen : .abortAndFail(.notSaved)
-    }
-
-    private static func abortReason(for failure: FailureKind, in situation: UploadSituation)
-        -> AbortReason?
-    {
-        switch failure {
-        case .conflict: .cannotCommit
-        case .blocked, .superseded: .holdsSpace
-        case .sourceChanged, .sourceInvalid, .outdated:
-            situation.canReuseShards ? nil : .cannotReuse
-        // A mirror keeps its base and its parameters for as long as its upload is open.
-        case .uploadEnded, .blockMissing, .baseRemoved, .datasetGone, .rejected:
-            situation.source == .mirror ? .cannotCommit : nil
-        case .coordinatorLost, .shardsLost, .noSpace, .interrupted: nil
-        }
     }
 
     private static func helpsToRetry(after failure: FailureKind, in situation: UploadSituation)
         -> Bool
     {
-        guard situation.mayRetry, situation.source != .readOnce else { return false }
+        guard situation.mayRetry, situation.source != .pipe || situation.hasPlan else {
+            return false
+        }
         return switch failure {
-        case .coordinatorLost, .shardsLost, .uploadEnded, .outdated, .blocked, .superseded: true
+        case .coordinatorLost, .uploadEnded: true
+        case .shardsLost: situation.source != .pipe
         case .sourceChanged: situation.source == .files
-        case .blockMissing: situation.source != .archive || situation.canReuseShards
-        case .baseRemoved: situation.source != .archive && situation.hasDefaultBase
-        case .sourceInvalid, .datasetGone, .conflict, .noSpace, .rejected, .interrupted: false
+        // A CAR may lack the block itself.
+        case .blockMissing: situation.source == .files || !situation.hasListedAgain
+        case .baseRemoved: situation.source != .pipe && situation.hasDefaultBase
+        case .sourceGone, .datasetGone, .conflict, .noSpace, .superseded, .rejected, .interrupted:
+            false
         }
     }
 
-    var aborts: Bool {
-        switch self {
-        case .abortAndStartOver, .abortAndFail: true
-        default: false
-        }
-    }
+    var aborts: Bool { if case .abortAndFail = self { true } else { false } }
 }

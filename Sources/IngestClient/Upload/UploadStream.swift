@@ -1,28 +1,62 @@
+import FileImport
 import IngestAPI
 import Multiformats
 
-/// One resumable upload of a group: a CAR of leaves without a root.
+/// Sends a CAR to one resumable upload, unit by unit, and repeats what a failure has lost.
+///
+/// A stream of a group has only leaves, and ends with `seal`. The last upload ends with `commit`.
 ///
 /// `@unchecked Sendable`: one task at a time uses it.
 final class UploadStream: @unchecked Sendable {
+    private enum Upload {
+        /// The first unit opens it.
+        case joining(leader: String, AddParameters, key: String)
+        case open(id: String)
+    }
+
     private let context: UploadContext
     private let client: ServiceClient
-    /// `nil` until the first unit opens it.
-    private(set) var id: String?
+    private let roots: [CID]
+    private var upload: Upload
     /// `nil` after a failure, until the service has reported it.
-    private var offset: UInt64?
+    private var offset: UInt64? = 0
     private var retries: Retries
     private var wait: CoordinatorWait
-    private let key = "\(UInt64.random(in: 0...UInt64.max))-\(UInt64.random(in: 0...UInt64.max))"
 
-    /// - Parameter id: A stream that an earlier attempt has opened. It can only be sealed.
-    init(_ context: UploadContext, client: ServiceClient, resuming id: String? = nil) {
+    /// A stream of a group.
+    ///
+    /// - Parameter canContinue: Whether its leaves can be read again if it loses its coordinator.
+    convenience init(
+        _ context: UploadContext, client: ServiceClient, joining leader: String,
+        _ parameters: AddParameters, canContinue: Bool
+    ) {
+        let key = UploadContext.makeIdempotencyKey()
+        self.init(
+            context, client, .joining(leader: leader, parameters, key: key),
+            roots: [.placeholder], canContinue: canContinue)
+    }
+
+    /// A stream that an earlier attempt has opened. It can only be sealed.
+    convenience init(_ context: UploadContext, sealing id: String) {
+        self.init(context, context.client, .open(id: id), roots: [], canContinue: true)
+        offset = nil
+    }
+
+    /// The last upload, which has just been opened.
+    convenience init(_ context: UploadContext, committing id: String, roots: [CID]) {
+        self.init(context, context.client, .open(id: id), roots: roots, canContinue: true)
+    }
+
+    private init(
+        _ context: UploadContext, _ client: ServiceClient, _ upload: Upload, roots: [CID],
+        canContinue: Bool
+    ) {
         self.context = context
         self.client = client
-        self.id = id
-        offset = id == nil ? 0 : nil
+        self.upload = upload
+        self.roots = roots
         retries = context.retries
-        wait = CoordinatorWait(patience: retries.patience, canContinue: true)
+        wait = CoordinatorWait(patience: retries.patience, canContinue: canContinue)
     }
 
     /// Returns once the service has acknowledged the unit.
@@ -30,21 +64,21 @@ final class UploadStream: @unchecked Sendable {
     /// - Parameter mayRetire: Asked if the service is too busy to take the unit.
     /// - Returns: `false` if another stream has to send the unit instead.
     /// - Throws: `UploadStranded` if the stream has lost its coordinator.
-    func send(
-        _ unit: StreamUnit, _ progress: UnitProgress, joining leader: String,
-        _ parameters: AddParameters, mayRetire: () -> Bool
-    ) async throws -> Bool {
+    func send(_ unit: StreamUnit, _ progress: UnitProgress, mayRetire: () -> Bool) async throws
+        -> Bool
+    {
         guard let start = offset else {
             preconditionFailure("a failed stream gets no further unit")
         }
-        let pieces = (start == 0 ? [Self.header] : []) + unit.pieces
+        let header = start == 0 ? [TransferBuffer(copying: CARHeader(roots: roots).encoded)] : []
+        let pieces = header + unit.pieces
         let end = start + UInt64(pieces.reduce(0) { $0 + $1.byteCount })
         var acknowledged = start
         while acknowledged < end {
             do {
-                let id = try await open(joining: leader, parameters)
+                let id = try await open()
                 if offset == nil {
-                    offset = try await locate(id, within: start...end)
+                    offset = try await self.offset(at: client.position(of: id), within: start...end)
                 } else {
                     let range = Int(acknowledged - start)..<Int(end - start)
                     try await append(pieces, in: range, to: id, at: acknowledged, progress)
@@ -53,52 +87,101 @@ final class UploadStream: @unchecked Sendable {
                 acknowledged = offset ?? acknowledged
             } catch let error as ClientError {
                 if error.errorCode == .tooManyUploads, offset == start, mayRetire() { return false }
-                if id != nil { offset = nil }
-                try await retries.wait(after: error)
+                if case .open(let id) = upload, offset.take() != nil, error.isPassing,
+                    !retries.isWorthwhile(after: error, at: .now)
+                {
+                    await lookForProgress(of: id, beyond: acknowledged)
+                }
+                try await pause(after: error)
             }
         }
         progress.noteAcknowledged()
         return true
     }
 
-    /// Ends the stream with the blocks that it has acknowledged.
+    /// Ends a stream with the blocks that it has acknowledged.
     func seal() async throws {
-        guard let id else { return }
+        guard case .open(let id) = upload else { return }
         while true {
             do {
-                var known = offset.take()
-                if known == nil { known = try await locate(id, within: 0...UInt64.max) }
-                return try await client.sealStream(id, at: known ?? 0)
+                let end =
+                    if let known = offset.take() { known } else {
+                        try await offset(at: client.position(of: id), within: 0 ... .max)
+                    }
+                return try await client.sealStream(id, at: end)
             } catch let error as ClientError {
-                try await retries.wait(after: error)
+                try await pause(after: error)
             }
         }
     }
 
-    private static var header: TransferBuffer {
-        let placeholder = CID.identity(codec: .raw, data: .init(start: nil, count: 0))
-        var buffer = TransferBuffer(capacity: 0)
-        buffer.append(CARHeader(roots: [placeholder]).encoded)
-        return buffer
+    /// Sends the sections, and has the service commit this root and no other.
+    ///
+    /// - Returns: Only the root if the response was lost.
+    func commit(_ sections: SectionSpool, root: CID, meter: ProgressMeter) async throws
+        -> AddedOutput
+    {
+        for number in 0..<sections.unitCount {
+            let unit = try sections.unit(number)
+            _ = try await UnitsInFlight.sampling(unit, client) {
+                try await send(unit, $0, mayRetire: { false })
+            }
+        }
+        guard case .open(let id) = upload, let end = offset else {
+            preconditionFailure("the last unit has been acknowledged")
+        }
+        let watch = CommitWatch(client: client, upload: id, meter: meter)
+        // Unstructured because it exists only with a progress bar.
+        let watching = context.progress.isShown ? Task { await watch.show() } : nil
+        defer { watching?.cancel() }
+        // A commit that has to be repeated counts as a failure.
+        var hasAwaitedCommit = false
+        while true {
+            do {
+                return try await complete(id, at: end, root: root)
+            } catch let error as ClientError {
+                if error.isPassing, error.errorCode != .shardUnreadable,
+                    try await watch.awaitEnd(timeout: retries.patience),
+                    !exchange(&hasAwaitedCommit, with: true)
+                {
+                    continue
+                }
+                try await pause(after: error)
+            }
+        }
     }
 
-    private func open(joining leader: String, _ parameters: AddParameters) async throws -> String {
-        if let id { return id }
-        let opened = try await client.openUpload(
-            parameters, .car, contentType: nil, byteCount: nil, lease: nil, key: key,
-            continuing: nil, joining: leader)
-        id = opened
-        retries.noteProgress()
-        return opened
+    private func complete(_ id: String, at end: UInt64, root: CID) async throws -> AddedOutput {
+        if offset.take() == nil {
+            let position = try await client.position(of: id)
+            if case .complete(let stored) = position { return AddedOutput(name: "", cid: stored) }
+            _ = try offset(at: position, within: end...end)
+        }
+        return try await client.complete(id, at: end, root: root)
     }
 
-    private func locate(_ id: String, within expected: ClosedRange<UInt64>) async throws -> UInt64 {
-        switch try await client.position(of: id) {
+    private func open() async throws -> String {
+        switch upload {
+        case .open(let id): return id
+        case .joining(let leader, let parameters, let key):
+            let id = try await client.openUpload(parameters, key: key, joining: leader)
+            upload = .open(id: id)
+            retries.noteProgress()
+            return id
+        }
+    }
+
+    private func offset(at position: UploadPosition, within expected: ClosedRange<UInt64>) throws
+        -> UInt64
+    {
+        switch position {
         case .open(let offset) where expected.contains(offset): return offset
-        case .stranded(let status): throw try wait.check(status)
+        case .stranded(let status):
+            if wait.isAboutToBegin { retries.resetDelay() }
+            throw try wait.check(status)
         case .open, .complete:
             throw ClientError.notUnderstood(
-                address: client.address, what: "stream \(id) is not at an offset that was sent")
+                address: client.address, what: "an upload is not at an offset that was sent")
         }
     }
 
@@ -118,5 +201,19 @@ final class UploadStream: @unchecked Sendable {
         }
         offset = start + UInt64(part.count)
         if let limit { context.sizeLimit.reportAccepted(limit) }
+    }
+
+    /// On a slow link, the request that has failed may have stored much.
+    private func lookForProgress(of id: String, beyond acknowledged: UInt64) async {
+        // The first failure is the one to report.
+        guard case .open(let offset)? = try? await client.position(of: id), offset > acknowledged
+        else { return }
+        retries.noteProgress()
+    }
+
+    private func pause(after error: ClientError) async throws {
+        // Another upload inherits the readable shards, and gets the blocks of the others again.
+        guard error.errorCode != .shardUnreadable else { throw error }
+        try await retries.wait(after: error)
     }
 }

@@ -3,13 +3,11 @@ import FileImport
 import IngestAPI
 import Multiformats
 import NIOHTTP1
-import PosixIO
 import Spill
 
 /// The blocks of a base that an upload may omit, as multihash keys in a table that spills to disk.
 final class BaseBlocks {
     private static let keyByteCount = 32
-    private static let bufferByteCount = 1 << 20
 
     let root: CID
     /// Whether everything below a listed block is listed too.
@@ -31,11 +29,10 @@ final class BaseBlocks {
 
     /// Stands in for a base when an upload without one is planned.
     static func none(scratch: any ScratchSpace) -> BaseBlocks {
-        let placeholder = CID.identity(codec: .raw, data: .init(start: nil, count: 0))
-        return BaseBlocks(root: placeholder, isComplete: true, scratch: scratch)
+        BaseBlocks(root: .placeholder, isComplete: true, scratch: scratch)
     }
 
-    var isNone: Bool { ArchivePart.isPlaceholder(root) }
+    var isNone: Bool { root.isPlaceholder }
 
     static func download(
         _ root: CID, _ client: ServiceClient, scratch: any ScratchSpace
@@ -108,32 +105,5 @@ final class BaseBlocks {
             }
         }
         partialKey = Array(all[end...])
-    }
-
-    func load(from path: String) throws {
-        let file = try FileDescriptor(path, for: .read)
-        let end = try file.loadByteCount()
-        for offset in stride(from: 0, to: end, by: Self.bufferByteCount) {
-            try add(file.readAll(count: min(Self.bufferByteCount, end - offset), at: offset))
-        }
-    }
-
-    /// A resumed upload must omit the same blocks, although the service's list may have changed.
-    func save(to path: String) throws {
-        try FileSystem.removeFile(path)
-        let file = try FileDescriptor(path, for: .create, permissions: 0o600)
-        var words: [UInt64] = []
-        func flush() throws {
-            try words.withUnsafeBytes { try file.writeAll($0) }
-            words.removeAll(keepingCapacity: true)
-        }
-        try table.forEachSorted { key, _ in
-            for word in [key.word0, key.word1, key.word2, key.word3] {
-                words.append(word.bigEndian)
-            }
-            if words.count * 8 >= Self.bufferByteCount { try flush() }
-        }
-        try flush()
-        try file.synchronize()
     }
 }

@@ -8,8 +8,7 @@ protocol LeafStreams: AnyObject {
     /// The bytes of the sections that `send` has taken.
     var sentByteCount: UInt64 { get }
 
-    /// - Returns: `false` if the service does not support streams.
-    func open() async throws -> Bool
+    func open() async throws
 
     /// - Parameter meter: Counts the leaf once it is on its way.
     func send(_ leaf: PlannedBlock, meter: ProgressMeter?) async throws
@@ -18,72 +17,49 @@ protocol LeafStreams: AnyObject {
     func finish() async throws
 }
 
-/// Decides how the new blocks of a plan reach the service.
+/// Decides how the missing blocks reach the service.
 ///
 /// A small change stays in memory and becomes one CAR. The leaves of a large one go to streams, and
-/// the CAR has only the inner nodes. Without streams, the CAR refers to the source files, which are
-/// read again when it is sent.
+/// the CAR has only the other blocks.
 final class BlockRouter {
-    private enum Route {
-        case undecided, streams, recipe
-    }
+    /// The most bytes of that CAR that stay in memory beside the units of the streams.
+    private static let spooledByteLimit = 1 << 20
 
-    private let streams: (any LeafStreams)?
-    private var route: Route
-    /// The blocks so far, while the route is undecided.
-    private var held: [PlannedBlock] = []
+    private let streams: any LeafStreams
+    private let meter: ProgressMeter
+    /// The blocks so far; `nil` once the streams are open.
+    private var held: [PlannedBlock]? = []
     private var heldByteCount = 0
-    private var recipe: ArchiveRecipe
-    private var fileInRecipe: Int?
-    /// Equal for equal sequences of blocks in the recipe.
-    private(set) var fingerprint: UInt64 = 0
-    /// Counts the leaves that need no further work before the CAR is sent.
-    var meter: ProgressMeter?
+    let rest: SectionSpool
 
-    init(streams: (any LeafStreams)?, scratch: any ScratchSpace) throws {
+    init(streams: any LeafStreams, meter: ProgressMeter, scratch: any ScratchSpace) {
         self.streams = streams
-        route = streams == nil ? .recipe : .undecided
-        recipe = try ArchiveRecipe(scratch: scratch)
+        self.meter = meter
+        rest = SectionSpool(scratch: scratch)
     }
 
-    /// Whether blocks must come with their content.
-    var needsContent: Bool { route != .recipe }
+    var streamedByteCount: UInt64 { streams.sentByteCount }
 
     func add(_ block: PlannedBlock) async throws {
-        switch route {
-        case .streams where block.isLeaf: try await streams?.send(block, meter: meter)
-        case .streams, .recipe: try record(block, as: block.section)
-        case .undecided:
-            held.append(block)
-            heldByteCount += block.memoryByteCount
-            guard let streams, heldByteCount >= streams.worthwhileByteCount else { return }
-            route = try await streams.open() ? .streams : .recipe
-            for block in exchange(&held, with: []) { try await add(block) }
-        }
+        guard held != nil else { return try await route(block) }
+        held?.append(block)
+        heldByteCount += block.memoryByteCount
+        guard heldByteCount >= streams.worthwhileByteCount else { return }
+        try await streams.open()
+        // Each block releases its memory once it is sent.
+        var blocks = Array((held.take() ?? []).reversed())
+        while let block = blocks.popLast() { try await route(block) }
     }
 
-    func finish() async throws -> ArchiveRecipe {
-        switch route {
-        case .recipe: break
-        case .streams: try await streams?.finish()
-        case .undecided:
-            recipe = try ArchiveRecipe(scratch: MemoryScratch())
-            for block in exchange(&held, with: []) {
-                try record(block, as: block.selfContainedSection)
-            }
-            // An earlier pass over a source that then changed may have opened them.
-            try await streams?.finish()
-        }
-        return recipe
+    func finish() async throws {
+        for block in held.take() ?? [] { rest.append(block, meter: meter) }
+        // An earlier pass over a source that then changed may have opened them, too.
+        try await streams.finish()
     }
 
-    private func record(_ block: PlannedBlock, as section: ArchiveRecipe.Section) throws {
-        if !section.content.isEmpty, let source = block.source, source.number != fileInRecipe {
-            try recipe.append(.file(source.file))
-            fileInRecipe = source.number
-        }
-        try recipe.append(.section(section))
-        fingerprint = fingerprint &* 0x100_0000_01B3 &+ block.cid.multihashKey32.word0
-        if block.isLeaf { meter?.add(block.byteCount) }
+    private func route(_ block: PlannedBlock) async throws {
+        guard !block.isLeaf else { return try await streams.send(block, meter: meter) }
+        rest.append(block, meter: nil)
+        if rest.newest.byteCount >= Self.spooledByteLimit { try rest.spill() }
     }
 }

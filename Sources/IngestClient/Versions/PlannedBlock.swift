@@ -1,55 +1,40 @@
+import DatasetIndex
 import ImportPipeline
 import Multiformats
 
-/// A block that an upload sends, as a CAR section whose content is a range of a source file.
+/// A block that an upload sends, as a CAR section: `head`, `payload` and `tail`.
 struct PlannedBlock {
     let cid: CID
     let byteCount: Int
+    /// Whether a stream may send it.
     let isLeaf: Bool
-    let section: ArchiveRecipe.Section
-    /// The file that has its content, numbered in the order of the walk.
-    var source: (number: Int, file: ArchiveRecipe.File)?
-    /// That content, which saves reading the file again.
-    private(set) var content: TransferBuffer?
-    /// Set unless `content` is a copy.
+    let head: [UInt8]
+    private(set) var payload: TransferBuffer
+    let tail: [UInt8]
+    /// Set unless `payload` is a copy.
     private(set) var slab: SharedSlab?
 
-    /// - Parameter content: The part of the payload that the file has at `fileOffset`.
-    init(_ cid: CID, _ block: BlockBytes, content: Range<Int>, at fileOffset: Int, isLeaf: Bool) {
-        var section = ArchiveRecipe.Section(
-            head: [], content: fileOffset..<fileOffset + content.count)
-        CARWriter.appendSectionHead(cid, blockByteCount: block.byteCount, to: &section.head)
-        section.head.append(contentsOf: block.prefix)
-        section.head.append(contentsOf: block.payload[..<content.lowerBound])
-        section.tail.append(
-            contentsOf: UnsafeRawBufferPointer(rebasing: block.payload[content.upperBound...]))
-        section.tail.append(contentsOf: block.suffix)
+    /// - Parameter slab: Contains the block's payload. Without one, that is copied.
+    init(_ cid: CID, _ block: BlockBytes, in slab: SharedSlab?, isLeaf: Bool) {
+        var head: [UInt8] = []
+        CARWriter.appendSectionHead(cid, blockByteCount: block.byteCount, to: &head)
+        head.append(contentsOf: block.prefix)
         self.cid = cid
-        self.section = section
+        self.head = head
+        self.slab = slab
         self.isLeaf = isLeaf
+        payload = slab?.slice(block.payload) ?? Self.copy(block.payload)
+        tail = Array(block.suffix)
         byteCount = block.byteCount
     }
 
+    var sectionByteCount: Int { head.count + payload.byteCount + tail.count }
+
     /// Includes an estimate for the allocations, which dominate for tiny files.
-    var memoryByteCount: Int {
-        768 + section.head.count + section.tail.count + (content?.byteCount ?? 0)
-    }
+    var memoryByteCount: Int { 768 + sectionByteCount }
 
-    /// The section with its content, if that has been kept.
-    var selfContainedSection: ArchiveRecipe.Section {
-        var whole = ArchiveRecipe.Section(head: section.head, tail: section.tail)
-        content?.withBytes { whole.head.append(contentsOf: $0) }
-        return whole
-    }
-
-    /// - Parameter slab: Contains the bytes. Without one, they are copied.
-    mutating func keepContent(_ bytes: UnsafeRawBufferPointer, in slab: SharedSlab?) {
-        content = slab?.slice(bytes) ?? Self.copy(bytes)
-        self.slab = slab
-    }
-
-    mutating func copyContent() {
-        content = content?.withBytes(Self.copy)
+    mutating func copyPayload() {
+        payload = payload.withBytes(Self.copy)
         slab = nil
     }
 
@@ -57,5 +42,18 @@ struct PlannedBlock {
         var copy = TransferBuffer(capacity: bytes.count)
         copy.storage.writeBytes(bytes)
         return copy
+    }
+}
+
+extension CID {
+    /// `bafkqaaa`, the empty inline block, which tools write for a CAR that has no root.
+    static let placeholder = CID.identity(codec: .raw, data: .init(start: nil, count: 0))
+
+    var isPlaceholder: Bool { codec == .raw && identityData == [] }
+
+    /// Whether a block holds only file content, which the service can take over without reading it.
+    func isFileLeaf(head: UnsafeRawBufferPointer, byteCount: Int) -> Bool {
+        codec == .raw
+            || codec == .dagPB && !Skeleton.includes(self, head: head, byteCount: byteCount)
     }
 }

@@ -32,13 +32,13 @@ extension [PlannedBlock] {
         var usedByteCounts: [ObjectIdentifier: Int] = [:]
         for block in self {
             guard let slab = block.slab else { continue }
-            usedByteCounts[ObjectIdentifier(slab), default: 0] += block.content?.byteCount ?? 0
+            usedByteCounts[ObjectIdentifier(slab), default: 0] += block.payload.byteCount
         }
         for index in indices {
             guard let slab = self[index].slab,
                 usedByteCounts[ObjectIdentifier(slab), default: 0] < slab.byteCount / 4 * 3
             else { continue }
-            self[index].copyContent()
+            self[index].copyPayload()
         }
     }
 }

@@ -12,7 +12,7 @@ package struct VersionSummary: Equatable, Sendable {
     }
 
     package let base: CID
-    /// `nil` for a stream or a CAR file, which only the service compares with the base.
+    /// `nil` for a pipe, an archive or a CAR file.
     package var files: FileCounts?
     package var sentByteCount: UInt64
     /// The bytes of new blocks, before replication or parity.

@@ -1,27 +1,29 @@
 import Importer
 
 /// A header block in the V7, ustar (POSIX.1-2017, pax) or GNU layout.
-struct TarHeader: Equatable, Sendable, Codable {
-    static let byteCount = 512
+package struct TarHeader: Equatable, Sendable, Codable {
+    package static let byteCount = 512
 
-    enum Field {
-        static let name = 0..<100
-        static let mode = 100..<108
-        static let size = 124..<136
-        static let mtime = 136..<148
-        static let checksum = 148..<156
-        static let type = 156
-        static let linkName = 157..<257
-        static let magic = 257..<263
+    package enum Field {
+        package static let name = 0..<100
+        package static let mode = 100..<108
+        package static let size = 124..<136
+        package static let mtime = 136..<148
+        package static let checksum = 148..<156
+        package static let type = 156
+        package static let linkName = 157..<257
+        package static let magic = 257..<263
         static let prefix = 345..<500
         /// Of a GNU sparse file.
         static let extents = 386..<482
         static let realSize = 483..<495
     }
 
-    static let ustarMagic = Array("ustar\0".utf8)
+    package static let ustarMagic = Array("ustar\0".utf8)
 
     let bytes: [UInt8]
+
+    package init(bytes: [UInt8]) { self.bytes = bytes }
 
     var type: Unicode.Scalar { Unicode.Scalar(bytes[Field.type]) }
 
@@ -34,7 +36,7 @@ struct TarHeader: Equatable, Sendable, Codable {
     }
 
     /// The sum of all bytes, with spaces in place of the checksum.
-    var sum: Int {
+    package var sum: Int {
         bytes.withUnsafeBufferPointer { bytes in
             var sum = Field.checksum.count * 32
             for byte in bytes { sum &+= Int(byte) }
@@ -87,7 +89,7 @@ struct TarHeader: Equatable, Sendable, Codable {
     }
 
     /// The zeros that complete a block after this many bytes.
-    static func paddingByteCount(after count: UInt64) -> Int {
+    package static func paddingByteCount(after count: UInt64) -> Int {
         Int((0 &- count) % UInt64(byteCount))
     }
 }

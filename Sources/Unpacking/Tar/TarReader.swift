@@ -269,7 +269,7 @@ package struct TarReader: Equatable, Sendable, Codable {
             throw corrupt("a header has an invalid time")
         }
         let mtime = UnixFSTime(seconds: time.seconds, nanoseconds: time.nanoseconds)
-        // This is how `TarWriter` says that a member has no metadata.
+        // Go's zero time means that a member has no metadata.
         if mtime == .absent { return .none }
         return EntryMetadata(
             mode: UInt32(try size(header, TarHeader.Field.mode) & 0o7777), mtime: mtime)

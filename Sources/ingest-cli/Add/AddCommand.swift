@@ -26,7 +26,7 @@ struct AddCommand: AsyncParsableCommand {
             With --format tar or zip, the root is that of the unpacked archive, including its \
             dotfiles. Nothing is unpacked to disk.
 
-            The client also computes the root and fails if the service's root differs. Rerun an \
+            The client computes the root, and the service verifies every block. Rerun an \
             interrupted command to resume it (not possible for standard input and pipes). What is \
             stored is not sent again, even if the source has changed.
 
@@ -224,7 +224,7 @@ struct AddCommand: AsyncParsableCommand {
             return SourceUpload($0.reading(completed), completed, identity: identity, in: context)
         }
         let queue = UploadQueue(
-            uploads: uploads, jobs: jobs, style: style, client: client,
+            inputs: inputs, uploads: uploads, jobs: jobs, style: style, client: client,
             datasetWarnings: DatasetWarnings(
                 client: client, name: parameters.pin.name, entry: target.entry))
         let isPartial = try await queue.run(SourceFlags.report)

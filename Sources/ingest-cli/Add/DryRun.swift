@@ -33,11 +33,11 @@ struct DryRun {
             var plan = try sink.finish(root: root.cid)
             let placement = try await place(&plan)
             let byteCount = plan.shards.reduce(0) { $0 + $1.fileByteCount }
-            if !isSummary, context.mayUseStreams(for: input, newByteCount: byteCount) {
+            if !isSummary, byteCount >= UploadContext.streamedByteCount {
                 Console.notify(
                     "the shards are estimates: each stream of an upload fills shards of its own")
             }
-            try print(plan, placement, version.map { VersionReport($0.summary) })
+            try print(plan, placement, version?.summary.map(VersionReport.init))
             if let left = placement.answer.quotaLeftBytes, plan.payloadByteCount > left {
                 Console.shared.warn(
                     "these \(ByteCountText.text(plan.payloadByteCount)) exceed your quota, which "

@@ -91,7 +91,7 @@ struct SourceFlags: ParsableArguments {
                 + "out, name it, and exit with code 3."))
     var keepGoing = false
 
-    /// The service receives every archive as a plain tar.
+    /// A zip is imported with the options of a tar.
     var uploadFormat: String { archive == nil ? format.rawValue : "tar" }
 
     var archive: ArchiveOptions? {

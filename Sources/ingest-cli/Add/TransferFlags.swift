@@ -10,7 +10,7 @@ struct TransferFlags: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "auto: retry after failures and resume an open upload with the same source, options "
-                + "and service. never: send a single request without retries."))
+                + "and service. never: fail at the first error, and keep nothing for a rerun."))
     var resume = Resume.auto
 
     @Option(
@@ -48,7 +48,7 @@ struct TransferFlags: ParsableArguments {
             client, retryDuration: retryFor.map { try FlagValue.duration($0, flag: "--retry-for") },
             bytesPerSecond: limitUpload.map { try FlagValue.rate($0, flag: "--limit-upload") },
             notify: Console.notify)
-        context.isResumable = resume == .auto
+        if resume == .never { context.disableResuming() }
         context.streamCount = streams
         context.progress = bar
         return context

@@ -6,6 +6,8 @@ import IngestClient
 /// Runs uploads, a few at once. After one has failed, no other begins; those that have begun go on to
 /// their end.
 struct UploadQueue {
+    let inputs: [AddInput]
+    /// One for each input.
     let uploads: [SourceUpload]
     let jobs: Int
     let style: AddOutputStyle
@@ -44,7 +46,7 @@ struct UploadQueue {
                     } else {
                         try roots.add(outcome, at: index)
                     }
-                    SourceFlags.warnIfEmpty(uploads[index].input)
+                    SourceFlags.warnIfEmpty(inputs[index])
                     version = outcome.dataset
                     if report(outcome.omissions) { isPartial = true }
                 case .failure(let error): failures.append(error)

@@ -63,7 +63,7 @@ struct CommandOutcome: Error {
             )
         case let error as ClientError: self.init(Self.code(of: error), "\(error)")
         case let error as IOError: self.init(error.isNoSpace ? .noSpace : .local, "\(error)")
-        case is FileChanged, is FileKeepsChanging, is SourceChanged: self.init(.changed, "\(error)")
+        case is FileChanged, is FileKeepsChanging: self.init(.changed, "\(error)")
         case let error as VerificationError: self.init(.verificationFailed, "\(error)")
         case DownloadError.corrupt: self.init(.verificationFailed, "\(error)")
         case let error as ImportError:

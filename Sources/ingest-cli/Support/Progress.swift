@@ -6,12 +6,8 @@ import ShardPlanner
 import Synchronization
 
 /// How a transfer is going, in one line. The numbers count bytes sent.
-/// In the bar, `#` is acknowledged and `+` is sent but not yet acknowledged.
 struct ProgressText {
     var passedByteCount: Int
-    /// What of it the service has acknowledged.
-    var storedByteCount: Int
-    var shardCount = 0
     /// Nil where the length is not known before the end.
     var totalByteCount: Int?
     /// Bytes a second; 0 while there is nothing to tell it from.
@@ -44,22 +40,17 @@ struct ProgressText {
             return String("\(ByteCountText.text(passedByteCount))\(rateText)".prefix(width))
         }
         let left = secondsLeft.map { "  \(Self.clock($0)) left" } ?? ""
-        let shardText =
-            shardCount > 0 ? "  \(shardCount) shard\(shardCount == 1 ? "" : "s")" : ""
         let numbers =
             "\(ByteCountText.text(passedByteCount)) of \(ByteCountText.text(totalByteCount))"
-            + rateText + left + shardText
+            + rateText + left
         // All is done when the root is there, and then there is no bar any more.
         let percent = "\(min(99, Int(fraction * 100)))%"
         let padded = String(repeating: " ", count: 4 - percent.count) + percent
         let room = min(40, width - numbers.count - padded.count - 5)
         guard room >= 4 else { return String("\(padded) \(numbers)".prefix(width)) }
         let filled = Int(fraction * Double(room))
-        let stored = min(
-            filled, Int(Self.fraction(storedByteCount, of: totalByteCount) * Double(room)))
         let bar =
-            String(repeating: "#", count: stored) + String(repeating: "+", count: filled - stored)
-            + String(repeating: ".", count: room - filled)
+            String(repeating: "#", count: filled) + String(repeating: ".", count: room - filled)
         return "\(padded) [\(bar)] \(numbers)"
     }
 
@@ -202,19 +193,14 @@ final class ProgressBar: ProgressDisplay {
     }
 
     private static func text(_ transfers: [Transfer]) -> ProgressText {
-        var text = ProgressText(passedByteCount: 0, storedByteCount: 0, totalByteCount: 0, rate: 0)
+        var text = ProgressText(passedByteCount: 0, totalByteCount: 0, rate: 0)
         for transfer in transfers {
-            let preceding = transfer.meter.precedingByteCount
-            text.passedByteCount += preceding + transfer.meter.byteCount
-            text.storedByteCount += preceding + transfer.meter.storedByteCount
+            text.passedByteCount += transfer.meter.byteCount
             text.phase = transfer.meter.phase
             if transfers.count == 1 { text.step = transfer.meter.step }
-            text.shardCount += transfer.meter.shardCount
             // One of unknown length makes the sum unknown.
             text.totalByteCount = text.totalByteCount.flatMap { sum in
-                (transfer.totalByteCount ?? transfer.meter.plausibleTotalByteCount).map {
-                    sum + preceding + $0
-                }
+                (transfer.totalByteCount ?? transfer.meter.plausibleTotalByteCount).map { sum + $0 }
             }
         }
         return text

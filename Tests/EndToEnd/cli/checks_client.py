@@ -16,7 +16,7 @@ import threading
 import archives
 from catalog import mark
 from uploads.checks_resume import Resumable
-from client import CHANGED, DONE, LOCAL, NO_SPACE, PARTIAL, REFUSED, VERIFICATION_FAILED, Client
+from client import DONE, LOCAL, NO_SPACE, PARTIAL, REFUSED, VERIFICATION_FAILED, Client
 from daemon import eventually, expect
 from forms import Entry, add, random_bytes, small_files
 from standing import CORRUPTION, expects_errors
@@ -187,13 +187,10 @@ def a_bit_flipped_on_the_way_is_noticed_by_the_client(bench):
             root = client.run('add', '--only-hash', '-Q', source)[0].split()[-1]
             proxy = FlippingProxy(daemon.api, size * 5 // 8)
             is_long = size > 16 * MIB
-            _, error = client.run('add', source, status=CHANGED if is_long else VERIFICATION_FAILED, address=proxy.address)
+            _, error = client.run('add', source, status=VERIFICATION_FAILED, address=proxy.address)
             expect(proxy.has_flipped, 'nothing was flipped')
-            expect(root in error, 'the message does not name the root computed here: %s', error)
-            others = set(daemon.pins()) - before
-            # What comes in pieces is stored only as the root that was found here.
-            expect(len(others) == (0 if is_long else 1) and root not in others, 'what was damaged became %s', others)
-            expect(all(other in error for other in others), 'the message does not name what was stored: %s', error)
+            expect('corrupted on its way' in error, 'the message does not name the cause: %s', error)
+            expect(set(daemon.pins()) == before, 'what was damaged is stored: %s', set(daemon.pins()) - before)
             expect(not daemon.api.get_lines('/uploads'), 'an upload stays open')
             proxy.close()
             pieces = 'method="PATCH",route="/uploads/{id}"' in daemon.api.get('/metrics').body.decode()
@@ -443,8 +440,8 @@ def run_on_terminal(client, *words, columns, **variables):
 
 BEFORE_BAR = '\r\x1b[K'
 BAR = re.compile(
-    r' *(\d+)% \[(?P<kept>#*)(?P<passed>\+*)(\.*)\] [0-9.]+ (?:bytes|[KM]iB) of (?P<total>\d+ MiB)'
-    r'(  [0-9.]+ (bytes|[KM]iB)/s)?(  \d+:\d\d left)?(  \d+ shards?)?')
+    r' *(\d+)% \[(?P<passed>#*)(\.*)\] [0-9.]+ (?:bytes|[KM]iB) of (?P<total>\d+ MiB)'
+    r'(  [0-9.]+ (bytes|[KM]iB)/s)?(  \d+:\d\d left)?')
 
 
 @mark('ci')
@@ -466,12 +463,10 @@ def a_terminal_shows_how_an_add_goes_and_then_the_root(bench):
             expect(all(len(bar) < columns for bar in bars), 'a bar is wider than %d columns: %s', columns, bars)
             shares = [int(match[1]) for match in matches]
             expect(shares == sorted(shares) and shares[-1] < 100, 'the shares are %s', shares)
-            passed = [len(match['kept'] + match['passed']) / (match.end(4) - match.start('kept')) for match in matches]
-            expect(passed == sorted(passed) and passed[0] < passed[-1] and passed[-1] >= 0.9, 'what passes: %s', bars)
-            # The percentage counts sent bytes. Only a resumable upload has acknowledgements to show in the bar.
-            in_pieces = size > 16 * MIB
+            passed = [len(match['passed']) / (match.end(3) - match.start('passed')) for match in matches]
+            # The bar's width follows the numbers beside it.
+            expect(passed[0] < passed[-1] and passed[-1] >= 0.9, 'what passes: %s', bars)
             expect(shares[-1] >= 90, 'the shares are %s', shares)
-            expect(any(match['passed'] for match in matches) == in_pieces, 'what is only on its way: %s', bars)
             expect({match['total'] for match in matches} == {'%d MiB' % (size // MIB)}, 'of how much: %s', bars)
         for words, variables in (['--no-progress'], {}), ([], {'TERM': 'dumb'}):
             written, status = run_on_terminal(client, *add_in_a_second, *words, columns=100, **variables)

@@ -128,7 +128,7 @@ def an_interrupted_put_resumes_over_a_newer_version(bench):
         is_over.set()
         client.run('put', source / 'small', 'set/b')
         note = client.run(*words, address=proxy.address)[1]
-        expect('resuming upload' in note and len(proxy.ledger.told) == 1, 'the upload started over: %s', note)
+        expect('resuming upload' in note and proxy.sent < 32 * MIB, 'the upload started over: %s', note)
         found = {line['name']: line['cid'] for line in documents(client, 'ls', 'set')}
         wanted = {'a': client.add('--only-hash', source), 'b': client.add('--only-hash', source / 'small')}
         expect(found == wanted, 'the dataset has %s', found)

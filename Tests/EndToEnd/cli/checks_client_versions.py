@@ -138,8 +138,8 @@ def an_interrupted_version_resumes_although_its_base_is_removed(bench):
     with bench.daemon() as daemon, CountingProxy(daemon) as proxy:
         client, words = Client(bench, daemon.api), ['add', '-Q', '--name', 'data', tree]
         base = client.add('--name', 'data', tree)
-        write_tree(tree, {'new': random_bytes('new', 24 * MIB)})
-        reached, proceed = proxy.stop_at(12 * MIB)
+        write_tree(tree, {'new': random_bytes('new', 34 * MIB)})
+        reached, proceed = proxy.stop_at(20 * MIB)
         command = client.start(*words, address=proxy.address)
         expect(reached.wait(60), 'nothing is sent')
         command.process.kill()
@@ -149,7 +149,7 @@ def an_interrupted_version_resumes_although_its_base_is_removed(bench):
         proceed.set()
         daemon.unpin(base)
         _, error = client.run(*words, address=proxy.address)
-        expect('resuming upload' in error and proxy.sent < 25 * MIB + allowance, 'sent %d: %s', proxy.sent, error)
+        expect('resuming upload' in error and proxy.sent < 42 * MIB + allowance, 'sent %d: %s', proxy.sent, error)
         client.run('get', 'data', '-o', bench.directory / 'copy')
         expect_same_tree(tree, bench.directory / 'copy')
 

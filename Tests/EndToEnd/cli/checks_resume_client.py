@@ -11,7 +11,7 @@ import time
 from catalog import mark
 from cli.checks_client import expect_same_tree
 from uploads.checks_resume import READ_AHEAD_BYTES, WINDOW_BYTES, Resumable, archive_of, expect_holds
-from client import CHANGED, DONE, INTERRUPTED, LOCAL, REFUSED, Client
+from client import DONE, INTERRUPTED, LOCAL, REFUSED, Client
 from cluster import Cluster
 from daemon import eventually, expect
 from forms import Entry, random_bytes
@@ -21,8 +21,8 @@ from wire import queued_bytes
 
 MIB = 1 << 20
 SOURCE_BYTES = 40 * MIB
-# Too small for streams: it is one form, which is resumed at its offset.
-FORM_BYTES = 24 * MIB
+# Too small for streams, so it is one upload.
+UNSTREAMED_BYTES = 24 * MIB
 # Of every other source, so that what a fault costs can be more than it may.
 LONG_SOURCE_BYTES = 2 * WINDOW_BYTES + SOURCE_BYTES
 
@@ -185,11 +185,9 @@ def the_client_goes_on_whatever_is_killed(bench):
                 source.write_bytes(archive)
                 words, size = ['--format', 'car', source], len(archive)
             else:
-                # The check of kept progress covers sources that are large enough for streams.
-                size = FORM_BYTES
                 source = make_source(bench, label, size)
                 wanted, words = client.add('--only-hash', source), [source]
-            first, count, limit, uploads, command = proxy.sent, 0, MIB, set(proxy.ledger.told), None
+            first, count, limit, command = proxy.sent, 0, MIB, None
             while True:
                 # Of each kind as many as of the others.
                 fault = min(faults, key=lambda kind: (faults[kind], bench.random.random()))
@@ -212,7 +210,6 @@ def the_client_goes_on_whatever_is_killed(bench):
             out, _ = command.end()
             expect(out.split() == [wanted], 'the root is %s, not %s', out, wanted)
             proxy.expect_right()
-            expect(len(set(proxy.ledger.told) - uploads) == 1, 'it was not one upload: %s', proxy.ledger.told)
             again = proxy.sent - first - size
             expect(again <= limit, 'after %d faults that can have cost %d bytes, %d were sent beyond those there are',
                    count, limit, again)
@@ -232,7 +229,8 @@ def the_client_goes_on_whatever_is_killed(bench):
         expect(not remembered, 'the client remembers uploads that have ended: %s', remembered)
         daemon.expect_agreement()
     ledger = proxy.ledger
-    expect(len(ledger.resent) >= sum(faults.values()) // 2, 'after %s came %d requests', faults, len(ledger.resent))
+    # A rerun opens new streams, so only the other faults are followed by a request to the same upload.
+    expect(len(ledger.resent) >= sum(faults.values()) // 3, 'after %s came %d requests', faults, len(ledger.resent))
     told = ', '.join('%d %s' % (count, kind) for kind, count in sorted(ledger.told_counts.items()))
     bench.note = '%s in %d uploads; offsets told by %s, %d PATCH begun; %s: %.1f MiB in the mean, %.1f at most' % (
         ', '.join('%d %s' % (count, what) for what, count in faults.items()), rounds, told, ledger.request_count,
@@ -393,7 +391,7 @@ def an_interrupt_ends_an_add_that_waits_for_standard_input(bench):
         output, stdin = os.pipe()
         with open(output, 'rb') as output, open(stdin, 'wb') as stdin:
             command = client.start('add', '-', stdin=output)
-            stdin.write(random_bytes('waiting', 20 * MIB))
+            stdin.write(random_bytes('waiting', SOURCE_BYTES))
             stdin.flush()
             eventually(lambda: daemon.api.get_lines('/uploads'), 'no upload is opened')
             command.process.send_signal(signal.SIGINT)
@@ -404,7 +402,7 @@ def an_interrupt_ends_an_add_that_waits_for_standard_input(bench):
 
 @mark('ci')
 def a_source_that_changes_is_named(bench):
-    source = make_source(bench, 'changing', FORM_BYTES)
+    source = make_source(bench, 'changing')
     late = source / 'large'
     with bench.daemon() as daemon, CountingProxy(daemon) as proxy:
         client = Client(bench, daemon.api)
@@ -423,10 +421,10 @@ def a_source_that_changes_is_named(bench):
         (source / 'deep' / '17').write_bytes(b'something else')
         wanted = client.add('--only-hash', source)
         out, error = client.run('add', '-Q', source, address=proxy.address)
-        expect('source/deep/17 changed' in error and 'continuing upload' in error, 'what changed is not named: %s', error)
+        expect('resuming upload' in error, 'it starts over: %s', error)
         expect(out.split() == [wanted], 'the root is %s, not %s', out, wanted)
-        # Under one.
-        (source / 'deep' / '17').write_bytes(b'another')
+        # Under one. The client cannot hold all of this file in memory.
+        late.write_bytes(random_bytes('longer', 2 * SOURCE_BYTES))
         command, may_go_on = begin()
         with open(late, 'ab') as file:
             file.write(b'more')
@@ -476,7 +474,7 @@ def uploads_at_once_share_the_rate_and_their_roots_keep_the_order(bench):
 @mark('ci')
 def what_was_replaced_under_an_interrupted_upload_is_not_mixed_with_what_came_before(bench):
     """Lengths and times of what replaces it are the same, as archives and package managers leave them."""
-    source = make_source(bench, 'before', FORM_BYTES)
+    source = make_source(bench, 'before')
     times = [path for path in source.rglob('*') if path.is_file() and not path.is_symlink()]
 
     def set_times():
@@ -492,12 +490,11 @@ def what_was_replaced_under_an_interrupted_upload_is_not_mixed_with_what_came_be
         command.process.send_signal(signal.SIGINT)
         may_go_on.set()
         command.end(INTERRUPTED)
-        make_source(bench, 'after', FORM_BYTES)
+        make_source(bench, 'after')
         set_times()
-        _, error = client.run('add', '-Q', source, status=CHANGED, address=proxy.address)
-        expect('was expected' in error, 'what is wrong: %s', error)
-        expect(not daemon.pins() and not daemon.api.get_lines('/uploads'), 'something of both is stored')
-        expect(client.add(source) == client.add('--only-hash', source), 'it is not added anew')
+        root = client.run('add', '-Q', source, address=proxy.address)[0].strip()
+        expect(root == client.add('--only-hash', source), 'something of both is stored')
+        expect(list(daemon.pins()) == [root] and not daemon.api.get_lines('/uploads'), 'the first attempt stays')
 
 
 @mark('full', exclusive=True)
@@ -562,7 +559,7 @@ def a_service_that_reads_no_more_is_noticed(bench):
 
 @mark('full')
 def a_client_outlives_its_coordinator(bench):
-    source = make_source(bench, 'gone', FORM_BYTES)
+    source = make_source(bench, 'gone', UNSTREAMED_BYTES)
     with Cluster(bench, arguments=['--grace-period', '2s']) as cluster, CountingProxy(cluster.peers[0]) as proxy:
         client = Client(bench, cluster.peers[1].api)
         command = client.start('add', '-Q', '--limit-upload', '5MB', source, address=proxy.address)

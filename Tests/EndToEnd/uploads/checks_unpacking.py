@@ -221,7 +221,7 @@ def bad_archives_are_explained_and_store_nothing(bench):
 @mark('ci')
 def a_plain_tar_resumes_after_the_daemon_or_the_client_is_killed(bench):
     content = make_tar(('d/a', random_bytes('a', 5 * MIB)), ('early', tarfile.LNKTYPE, 'd/a'),
-                       ('b', random_bytes('b', 20 * MIB)), ('late', tarfile.LNKTYPE, 'd/a'), ('d/a', b'new'))
+                       ('b', random_bytes('b', 30 * MIB)), ('late', tarfile.LNKTYPE, 'd/a'), ('d/a', b'new'))
     archive = write(bench, 'a.tar', content)
     shell(bench.directory, 'mkdir tree; tar -xf a.tar -C tree')
     with bench.daemon() as daemon:

@@ -3,6 +3,7 @@ import Foundation
 import Importer
 import SeededRandom
 import Unpacking
+import VectorInputs
 
 /// The objects of one seed, and the ways in which their server misbehaves.
 struct MisbehavingSource {

@@ -12,16 +12,25 @@ struct StreamUnit: Sendable {
     private var leafByteCount = 0
     private var meter: ProgressMeter?
 
-    mutating func append(_ leaf: PlannedBlock, meter: ProgressMeter?) {
-        leaf.section.head.withUnsafeBytes { append(copying: $0) }
-        if let content = leaf.content, content.byteCount >= Self.pieceByteCount {
-            pieces.append(content)
+    init() {}
+
+    /// Sections that count for no meter.
+    init(_ sections: TransferBuffer) {
+        pieces = [sections]
+        byteCount = sections.byteCount
+    }
+
+    /// - Parameter meter: Counts a leaf once it is on its way.
+    mutating func append(_ block: PlannedBlock, meter: ProgressMeter?) {
+        block.head.withUnsafeBytes { append(copying: $0) }
+        if block.payload.byteCount >= Self.pieceByteCount {
+            pieces.append(block.payload)
         } else {
-            leaf.content?.withBytes { append(copying: $0) }
+            block.payload.withBytes { append(copying: $0) }
         }
-        leaf.section.tail.withUnsafeBytes { append(copying: $0) }
-        byteCount += leaf.section.byteCount
-        leafByteCount += leaf.byteCount
+        block.tail.withUnsafeBytes { append(copying: $0) }
+        byteCount += block.sectionByteCount
+        if block.isLeaf { leafByteCount += block.byteCount }
         self.meter = meter
     }
 

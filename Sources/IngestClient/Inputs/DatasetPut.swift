@@ -25,6 +25,8 @@ package struct DatasetPut: Sendable {
 
     /// What is at the path that the source goes to.
     package let target: EditTargetDocument
+    private let input: AddInput
+    private let parameters: AddParameters
     private let upload: SourceUpload
 
     /// Finds the destination and checks what can be checked without reading the source.
@@ -70,6 +72,8 @@ package struct DatasetPut: Sendable {
         // Not part of the identity: the dataset may have been created since the interrupted run.
         parameters.target?.datasetID = datasetID
         self.target = target
+        self.input = input
+        self.parameters = parameters
         upload = SourceUpload(input, parameters, identity: request + identity, in: context)
     }
 
@@ -85,17 +89,17 @@ package struct DatasetPut: Sendable {
 
     /// Hashes the source without sending it.
     package func preview() async throws -> (preview: Preview, omissions: [WalkOmissions]) {
-        let (parameters, context) = (upload.parameters, upload.context)
+        let context = upload.context
         try parameters.pin.version.checkCondition(newest: target.version, of: target.dataset)
-        try SourceScan.check([upload.input], report: context.notify)
+        try SourceScan.check([input], report: context.notify)
         let discarded = EntryLog { _ in }
         if let plan = try await upload.preview(newBlocks: discarded) {
-            return (preview(of: plan.root, byteCount: plan.summary.sentByteCount), plan.omissions)
+            return (preview(of: plan.root, byteCount: UInt64(plan.carByteCount)), plan.omissions)
         }
         let meter = ProgressMeter(phase: "hashing")
         let pipeline = try context.workshop.makePipeline(
             parameters.importOptions(), sink: discarded)
-        let job = LocalImport(input: upload.input, pipeline: pipeline, meter: meter)
+        let job = LocalImport(input: input, pipeline: pipeline, meter: meter)
         let (root, omissions) = try await context.progress.showing(
             meter, totalByteCount: nil, job.run)
         return (preview(of: root, byteCount: root.cumulativeByteCount), omissions)
@@ -109,7 +113,7 @@ package struct DatasetPut: Sendable {
             case let entry?: entry.type == .directory ? .merge : .replace
             }
         return Preview(
-            dataset: target.dataset, path: target.path, draft: upload.parameters.target?.draft,
+            dataset: target.dataset, path: target.path, draft: parameters.target?.draft,
             action: action, entry: root.cid.description, bytes: byteCount)
     }
 
@@ -139,7 +143,7 @@ package struct DatasetPut: Sendable {
         _ context: UploadContext
     ) async throws -> Bool {
         guard target.root != nil, target.entry != nil else { return false }
-        // The service compares a stream or an archive with the base while it arrives.
+        // A stream or an archive has no paths to sample before it is read.
         guard input.stream == nil, input.archive == nil else { return true }
         for names in try PutSource.sample(of: input) {
             var file = DatasetLocation(
@@ -155,33 +159,5 @@ package struct DatasetPut: Sendable {
             }
         }
         return false
-    }
-}
-
-extension UploadContext {
-    /// Repeats a request that changes nothing after transient failures.
-    func retrying<Value>(_ request: () async throws -> Value) async throws -> Value {
-        var retries = self.retries
-        return isResumable ? try await retries.run(request) : try await request()
-    }
-}
-
-extension SourceUpload {
-    /// Completes a response that was lost. The numbers of an edit's entries are lost with it.
-    func recover(_ response: inout AddedOutput, of upload: String, entry: CID) async throws {
-        let status = try await context.retrying { try await client.upload(upload) }
-        response.dataset = status.dataset
-        guard let target = parameters.target else {
-            response.warning = status.warning
-            return
-        }
-        var edit = EditDocument(
-            dataset: status.dataset?.name ?? parameters.pin.name, draft: target.draft,
-            changed: status.dataset?.created ?? true)
-        // The completing request carried this root, and the service compared it with its own.
-        edit.entry = entry.description
-        edit.warning = status.warning
-        if edit.draft == nil { (edit.version, edit.root) = (status.dataset?.version, status.root) }
-        response.edit = edit
     }
 }

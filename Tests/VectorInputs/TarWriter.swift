@@ -1,4 +1,5 @@
 import Importer
+import Unpacking
 
 /// Encodes members as a plain pax archive, from which `TarReader` reads equal members.
 ///

@@ -12,7 +12,7 @@ enum PutSource: Equatable {
     case archive
 
     /// Less content is sent again faster than it is compared, and shares shards with other writes.
-    static let comparedByteCount = 1 << 20
+    private static let comparedByteCount = 1 << 20
     /// About what a file adds to its directory, shard and index.
     private static let fileOverheadByteCount = 256
     private static let sampleCount = 8

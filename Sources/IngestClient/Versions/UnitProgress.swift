@@ -42,12 +42,26 @@ final class UnitsInFlight: Sendable {
 
     func remove(_ unit: UnitProgress) { units.withLock { $0.removeAll { $0 === unit } } }
 
-    /// Samples until it is cancelled.
-    func run(backlogByteCount: () async -> Int) async throws {
-        while true {
-            try await Task.sleep(for: Self.interval)
-            await sample(backlogByteCount: backlogByteCount)
+    /// Samples until the caller cancels the task, which is unstructured because units come and go.
+    func startSampling(_ client: ServiceClient) -> Task<Void, any Error> {
+        Task {
+            while true {
+                try await Task.sleep(for: Self.interval)
+                await sample { await client.backlogByteCount }
+            }
         }
+    }
+
+    /// Samples one unit while `send` runs.
+    static func sampling<Value>(
+        _ unit: StreamUnit, _ client: ServiceClient, _ send: (UnitProgress) async throws -> Value
+    ) async rethrows -> Value {
+        let inFlight = UnitsInFlight()
+        let progress = unit.makeProgress()
+        inFlight.add(progress)
+        let sampler = inFlight.startSampling(client)
+        defer { sampler.cancel() }
+        return try await send(progress)
     }
 
     /// The backlog is that of all connections, so each unit gets a proportional share of the progress.
