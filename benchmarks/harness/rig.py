@@ -24,6 +24,12 @@ BIN = Path(__file__).resolve().parents[2] / ".build/release"
 MIB, GIB = 1 << 20, 1 << 30
 
 
+def released_programs(version: str) -> Path:
+    """Where Scripts/build-released keeps a release."""
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+    return cache / "ingestd-tests/releases" / version
+
+
 def http(url: str, method: str = "GET", data: bytes | None = None,
          headers: dict[str, str] | None = None, timeout: float = 30) -> tuple[int, bytes]:
     """Status and body; status 0 when nothing answers."""
