@@ -2,6 +2,7 @@
 import os
 import re
 import subprocess
+import threading
 
 from daemon import CheckSkipped, end_of, expect
 from nginx import behind_recipe
@@ -20,7 +21,10 @@ class Client:
         self._variables = {'XDG_STATE_HOME': str(self._state), 'XDG_CACHE_HOME': str(bench.directory / 'cache')}
         if token := dict(api.headers).get('Authorization', '').removeprefix('Bearer '):
             file = bench.directory / 'token-of-the-client'
-            file.write_text(token)
+            # A command of another thread may be reading it.
+            new = file.with_suffix(f'.{threading.get_ident()}')
+            new.write_text(token)
+            new.replace(file)
             self._variables['INGEST_TOKEN_FILE'] = str(file)
         if authority := getattr(api.tls, 'authority', None):
             self._variables['INGEST_CA_FILE'] = str(authority)
