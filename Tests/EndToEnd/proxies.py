@@ -202,6 +202,9 @@ class Conversation:
 
     def _answer(self, words, fields):
         status = int(words[1])
+        # After a closed connection, the client tries whether the address expects TLS.
+        if not self._asked and status == 400:
+            return True
         method, path = self._asked[0] if status < 200 else self._asked.popleft()
         if path.startswith('/uploads/') and 'upload-offset' in fields:
             kind = str(status) if status in (104, 409) else method

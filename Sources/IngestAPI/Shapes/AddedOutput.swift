@@ -113,11 +113,9 @@ package struct AddedOutput: Equatable, Sendable, Codable {
 
     /// The line for an upload that an earlier request has completed.
     package static func line(
-        ofCompleted root: CID, dataset: AddedVersion?, edit: EditDocument? = nil,
-        isNamed: Bool = false
+        ofCompleted root: CID, dataset: AddedVersion?, edit: EditDocument? = nil
     ) -> [UInt8] {
-        let name = isNamed ? "\"name\":\"\(root)\",\"root\":true," : ""
-        var output = Array("{\(name)\"cid\":\"\(root)\"".utf8)
+        var output = Array("{\"name\":\"\(root)\",\"root\":true,\"cid\":\"\(root)\"".utf8)
         dataset?.appendField(to: &output)
         edit?.appendField(to: &output)
         JSONText.appendRaw("}\n", to: &output)

@@ -243,7 +243,7 @@ struct AddRoute: Sendable {
             }
             return AddedOutput.line(
                 ofCompleted: root, dataset: state.addedVersion(of: id),
-                edit: parameters.target == nil ? nil : state.editDocument(of: id), isNamed: true)
+                edit: parameters.target == nil ? nil : state.editDocument(of: id))
         }
         guard let line else { return nil }
         let body = parameters.streamsOutput ? line : Array("[".utf8) + line + Array("]\n".utf8)
