@@ -1,4 +1,5 @@
 """A recovery, a restore or a mistake with a disk must not take more than the failure has taken."""
+import contextlib
 import os
 import pathlib
 import re
@@ -225,6 +226,13 @@ def await_refusal(peer, path, reason):
     expect_in_time(find)
 
 
+def copy_while_in_use(disk, destination):
+    def copy_unless_renamed(source, target):
+        with contextlib.suppress(FileNotFoundError):
+            shutil.copy2(source, target)
+    shutil.copytree(disk.path, destination.path, copy_function=copy_unless_renamed)
+
+
 @expects_errors(DISK_FAULTS)
 @mark('ci')
 def a_copy_of_a_disk_never_replaces_its_original(bench):
@@ -232,10 +240,10 @@ def a_copy_of_a_disk_never_replaces_its_original(bench):
         first, second, _ = cluster.peers
         original, = second.disks
         current, outdated = first.new_disk('current'), first.new_disk('outdated')
-        shutil.copytree(original.path, outdated.path)
+        copy_while_in_use(original, outdated)
         files = dataset('only', 1000)
         root = cluster.add(files, user_allocations=second.id, **copies(1))
-        shutil.copytree(original.path, current.path)
+        copy_while_in_use(original, current)
 
         def expect_original_returns():
             second.start().expect_disks()

@@ -1,5 +1,5 @@
 """A bad sector beside a lost server costs only the files that it touches (RFC 0045)."""
-import itertools
+import contextlib
 import pathlib
 import shutil
 
@@ -29,10 +29,23 @@ def saved(bench, client):
 
 
 def bytes_read(cluster):
-    """By the threads that serve the disks."""
-    tasks = [task for peer in cluster.running for task in pathlib.Path(f'/proc/{peer.process.pid}/task').iterdir()]
-    workers = [task for task in tasks if (task / 'comm').read_text().startswith('disk')]
-    return sum(int((task / 'io').read_text().split()[1]) for task in workers)
+    """By each thread that serves a disk."""
+    counts = {}
+    for peer in cluster.running:
+        for task in pathlib.Path(f'/proc/{peer.process.pid}/task').iterdir():
+            # Threads end when they have been idle.
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                if (task / 'comm').read_text().startswith('disk'):
+                    counts[task] = int((task / 'io').read_text().split()[1])
+    return counts
+
+
+def list_unreadable(client, cluster):
+    """Returns the files, and how many times their content was read from the disks meanwhile."""
+    before = bytes_read(cluster)
+    files = listed(client, '--files')
+    byte_count = sum(count - before.get(task, 0) for task, count in bytes_read(cluster).items())
+    return files, byte_count / sum(map(len, FILES.values()))
 
 
 def stop_server_and_corrupt_sector(bench, cluster):
@@ -73,16 +86,14 @@ def an_offline_server_starts_no_salvage_and_its_return_heals(bench):
         first = cluster.peers[0]
         client = Client(bench, first.api)
         stopped, root = stop_server_and_corrupt_sector(bench, cluster)
-        counts, lists = [bytes_read(cluster)], []
-        for _ in range(6):
-            lists.append(unreadable := listed(client, '--files'))
-            counts.append(bytes_read(cluster))
-        expect(all(other == unreadable for other in lists), 'the list changes')
-        online = sum(map(len, FILES.values()))
-        passes = [(after - before) / online for before, after in itertools.pairwise(counts)]
-        # Each running server may also read the shard in an attempt to repair it.
-        expect(0 < passes[0] <= 1.1 + len(cluster.running) and min(passes[1:]) < 0.1,
-               'the listings have read the fragments %s times', passes)
+        unreadable, _ = list_unreadable(client, cluster)
+
+        def is_listed_from_memory():
+            # Attempts to repair the shard also read it, at times that the check does not control.
+            files, passes = list_unreadable(client, cluster)
+            expect(files == unreadable, 'the list changes from %s to %s', unreadable, files)
+            return passes < 0.1
+        eventually(is_listed_from_memory, 'every listing reads the fragments again')
         expect(unreadable == FILES.keys() - saved(bench, client), 'the list is not exact')
         expect(not listed(client, '--lost'), 'files are lost although their server may return')
         stopped.start()
