@@ -56,10 +56,7 @@ enum Program {
             guard isFromParser(error) else { return finish(CommandOutcome(error)) }
             let message = IngestCommand.fullMessage(for: error).replacing("\0", with: "\\x")
             guard IngestCommand.exitCode(for: error) != .success else {
-                let text =
-                    ShortHelp.text(
-                        from: message, for: arguments, isTerminal: Console.shared.outputIsTerminal)
-                    ?? "\(HelpText(message))"
+                let text = ShortHelp.text(from: message, for: arguments) ?? "\(HelpText(message))"
                 return finish {
                     try Console.shared.printLines(Array("\(text)\n".utf8))
                 }

@@ -4,20 +4,20 @@ import Testing
 @testable import ingest_cli
 
 struct ShortHelpTests {
-    @Test func theShortHelpHasEveryEverydayOptionOnAboutOneScreen() throws {
-        let commands: [String: any ParsableCommand.Type] = [
-            "add": AddCommand.self, "put": PutCommand.self, "get": GetCommand.self,
-        ]
-        for (name, command) in commands {
+    private static let twoScreens = 100
+
+    @Test func everyHelpFitsTwoScreensAndHasItsEverydayOptions() {
+        for command in IngestCommand.configuration.subcommands {
+            let name = command._commandName
             let complete = IngestCommand.helpMessage(for: command, columns: 80)
-            let text = try #require(
-                ShortHelp.text(from: complete, for: [name, "--help"], isTerminal: true))
+            let text = ShortHelp.text(from: complete, for: [name, "--help"]) ?? complete
             let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
-            #expect(lines.count <= 45 && lines.contains("Examples:"), "\(text)")
-            #expect(lines.count { $0.hasPrefix("  -") } == ShortHelp.options[name]?.count)
-            #expect(
-                ShortHelp.text(from: complete, for: [name, "--help"], isTerminal: false) == nil)
-            #expect(ShortHelp.text(from: complete, for: ["help", name], isTerminal: true) == nil)
+            #expect(lines.count <= Self.twoScreens, "\(text)")
+            guard let groups = ShortHelp.groups[name] else { continue }
+            #expect(lines.contains("Examples:"))
+            #expect(lines.count { $0.hasPrefix("  -") } == groups.flatMap(\.options).count)
+            #expect(ShortHelp.text(from: complete, for: [name, "--help-hidden"]) == nil)
+            #expect(ShortHelp.text(from: complete, for: ["help", name]) == nil)
         }
     }
 }

@@ -1,46 +1,62 @@
 /// Shortens the help of the commands with many options to their examples and everyday options.
+///
+/// The parser's own hidden options would also be missing from completions and from the reference.
 enum ShortHelp {
-    static let options: [String: [String]] = [
+    typealias Group = (title: String, options: [String])
+
+    private static let storage: Group = ("STORAGE", ["--copies", "--erasure"])
+    private static let service: Group = ("SERVICE", ["--api", "--token-file", "--enc"])
+
+    static let groups: [String: [Group]] = [
         "add": [
-            "--name", "--no-hidden", "--exclude", "--copies", "--erasure", "--dry-run",
-            "--keep-going",
-            "--quieter", "--api",
+            ("VERSION", ["--name", "--message", "--dry-run", "--quieter"]),
+            (
+                "SOURCE",
+                ["--exclude", "--no-hidden", "--format", "--stdin-from-command", "--keep-going"]
+            ),
+            storage, service,
         ],
         "put": [
-            "--message", "--draft", "--no-hidden", "--exclude", "--dry-run", "--stdin-from-command",
-            "--api",
+            ("VERSION", ["--message", "--draft", "--dry-run"]),
+            ("SOURCE", ["--exclude", "--no-hidden", "--format", "--stdin-from-command"]),
+            ("FEED", ["--min-age", "--remove-source"]), service,
+        ],
+        "import": [
+            ("VERSION", ["--message", "--delete", "--overwrite", "--detach"]),
+            ("SOURCE", ["--urls", "--exclude", "--format", "--rate", "--keep-going"]),
+            storage, service,
         ],
         "get": [
-            "--output", "--include", "--exclude", "--resume", "--update", "--delete", "--dry-run",
-            "--api",
+            ("SELECTION", ["--include", "--exclude"]),
+            ("DESTINATION", ["--output", "--resume", "--update", "--delete", "--dry-run"]), service,
         ],
     ]
 
-    /// `--help` stays complete in a pipe, where scripts search it.
-    ///
     /// - Returns: `nil` if the arguments ask for the complete help.
-    static func text(from complete: String, for arguments: [String], isTerminal: Bool) -> String? {
-        guard let command = arguments.first, let names = options[command],
-            arguments.contains("-h") || isTerminal && arguments.contains("--help")
+    static func text(from complete: String, for arguments: [String]) -> String? {
+        guard let command = arguments.first, let groups = groups[command],
+            arguments.contains("-h") || arguments.contains("--help")
         else { return nil }
         let paragraphs = complete.split(separator: "\n\n")
-        let opening = ["OVERVIEW:", "USAGE:", "Examples:"].compactMap { start in
+        let opening = ["OVERVIEW:", "USAGE:", "ARGUMENTS:", "Examples:"].compactMap { start in
             paragraphs.first { $0.hasPrefix(start) }
         }
         let entries = paragraphs.filter { $0.prefix { $0 != "\n" }.hasSuffix("OPTIONS:") }
             .flatMap { $0.split(separator: "\n  -").dropFirst() }.map {
                 "-" + $0.split(separator: "\n").joined(separator: "\n")
             }
-        let everyday = names.compactMap { name in
-            entries.first { entry in
-                entry.split { $0.isWhitespace || $0 == "," }.prefix { $0.hasPrefix("-") }.contains(
-                    name[...])
+        let sections = groups.map { group in
+            let everyday = group.options.compactMap { name in
+                entries.first { names(in: $0).contains(name[...]) }
             }
+            return (["\(group.title) OPTIONS:"] + everyday).joined(separator: "\n  ")
         }
-        let rest = [
-            (["EVERYDAY OPTIONS:"] + everyday).joined(separator: "\n  "),
-            "For the details and all \(entries.count) options, run: ingest-cli help \(command)",
-        ]
-        return (opening.map(String.init) + rest).joined(separator: "\n\n")
+        let end =
+            "For the details and all \(entries.count) options, run: ingest-cli \(command) --help-hidden"
+        return (opening.map(String.init) + sections + [end]).joined(separator: "\n\n")
+    }
+
+    private static func names(in entry: String) -> [Substring] {
+        entry.split { $0.isWhitespace || $0 == "," }.prefix { $0.hasPrefix("-") }
     }
 }
