@@ -20,6 +20,9 @@ package struct AddInput: Sendable {
     package var archive: ArchiveOptions?
     /// Set once files are expected to change. Only `LocalImport` reads them accordingly.
     package var live: LiveFiles?
+    /// If set, the walks take only these entries, and a file or symlink only with this status. Each
+    /// path begins with the name of its tree.
+    package var selection: [[[UInt8]]: FileStatus]?
     package var followsArguments = false
     package var followsSymlinks = false
     package var rules = IgnoreRules()

@@ -67,6 +67,7 @@ struct EntryLookup: Sendable {
             }
             return exclusion
         }
+        guard isSelected(path + [name], status) else { return .ignored }
         guard let status else { return exclusion(ofUnknown: name, at: path) ?? .missing }
         let isDirectory = status.kind == .directory
         if let exclusion = exclusion(of: name, at: path, isDirectory: isDirectory) {
@@ -99,6 +100,14 @@ struct EntryLookup: Sendable {
             listing.permit = permit
             return .directory(status, listing)
         }
+    }
+
+    /// A special file passes, so that the walk reports it.
+    private func isSelected(_ path: @autoclosure () -> [[UInt8]], _ status: FileStatus?) -> Bool {
+        guard let selection = input.selection, status?.kind != .other else { return true }
+        guard let status, let selected = selection[path()] else { return false }
+        return status.kind == .directory
+            ? selected.kind == .directory : status.isUnchanged(since: selected)
     }
 
     /// The rule that leaves out an entry whose kind is not known, whichever kind it is.
@@ -143,5 +152,14 @@ extension Directory {
 extension FileStatus {
     func isSameFile(as other: FileStatus) -> Bool {
         device == other.device && inode == other.inode
+    }
+
+    /// - Parameter ignoringChangeTime: For a file that the caller has renamed.
+    package func isUnchanged(since other: FileStatus, ignoringChangeTime: Bool = false) -> Bool {
+        let changed = (changedSeconds, changedNanoseconds)
+        return isSameFile(as: other) && kind == other.kind && byteCount == other.byteCount
+            && modifiedSeconds == other.modifiedSeconds
+            && modifiedNanoseconds == other.modifiedNanoseconds
+            && (ignoringChangeTime || changed == (other.changedSeconds, other.changedNanoseconds))
     }
 }

@@ -37,13 +37,19 @@ extension ServiceClient {
     // MARK: Datasets
 
     /// The datasets by name.
-    package func catalog(owner: String?, removed: Bool = false) async throws -> [CatalogEntry] {
-        try await allPages(
-            "/catalog", Self.items(["owner": owner, "removed": removed ? "true" : nil]))
+    package func catalog(owner: String?, removed: Bool = false, withUsage: Bool = false)
+        async throws -> [CatalogEntry]
+    {
+        let query = Self.items([
+            "owner": owner, "removed": removed ? "true" : nil, "usage": withUsage ? "true" : nil,
+        ])
+        return try await allPages("/catalog", query)
     }
 
-    package func catalogEntry(_ dataset: DatasetAddress) async throws -> CatalogEntry {
-        try await document(.GET, dataset)
+    package func catalogEntry(_ dataset: DatasetAddress, withUsage: Bool = false) async throws
+        -> CatalogEntry
+    {
+        try await document(.GET, dataset, [], Self.items(["usage": withUsage ? "true" : nil]))
     }
 
     /// The dataset that an add with this name would extend; `nil` if it would create one.
@@ -122,12 +128,24 @@ extension ServiceClient {
     // MARK: Versions
 
     /// Newest first.
+    ///
+    /// - Parameter path: Selects the versions that have changed it.
     package func catalogVersions(
-        of dataset: DatasetAddress, removed: Bool = false
+        of dataset: DatasetAddress, removed: Bool = false, changing path: String? = nil
     ) async throws -> [CatalogVersion] {
         try await allPages(
             try Self.path(dataset, ["versions"]),
-            Self.items(["owner": dataset.owner, "removed": removed ? "true" : nil]))
+            Self.items(["owner": dataset.owner, "removed": removed ? "true" : nil, "path": path]))
+    }
+
+    /// The first page of the versions above a number, oldest first.
+    ///
+    /// - Parameter duration: How long the service waits for one.
+    package func catalogVersions(
+        of dataset: DatasetAddress, after number: Int, waiting duration: String?
+    ) async throws -> [CatalogVersion] {
+        try await versionLines(
+            .GET, dataset, ["versions"], Self.items(["since": "\(number)", "wait": duration]))
     }
 
     package func catalogVersion(

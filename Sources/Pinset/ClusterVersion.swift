@@ -20,6 +20,7 @@ extension Command {
         case .lease(.open(_, let options, _)) where options.needsVersion10: 10
         case .lease(.join(_, let options, _)) where options.needsVersion10: 10
         case .updatePin(_, let change, _) where change.isAutomatic: 10
+        case .commitUpload(_, let commit) where commit.keyedUpload != nil: 10
         case .addToken(let token) where token.removesQuota: 10
         case .forgetPeer(_, _, acceptingWeaker: true), .disk(.remove(_, _, acceptingWeaker: true)):
             9

@@ -158,19 +158,15 @@ package final class SingleRequestUpload {
         return tree
     }
 
-    /// - Returns: `nil` unless the request is a short form or file with a target.
+    /// - Returns: `nil` unless the request is a short form, file or CAR with a target.
     private static func openSmallEdit(_ id: UploadID, _ request: Request, _ maker: UploadMaker)
         async throws -> UploadSession?
     {
         let parameters = request.parameters
-        guard let target = parameters.target, parameters.format == .unixfs, parameters.base == nil,
+        guard parameters.target != nil, parameters.format != .tar, parameters.base == nil,
             Payload.fitsInMemory(request.expectedByteCount)
         else { return nil }
-        if request.needsRecord {
-            guard target.draft != nil, try await maker.editor.recordsKeysInBatches() else {
-                return nil
-            }
-        }
+        if request.needsRecord, try await !maker.editor.sharesUploads() { return nil }
         var (options, token) = try await maker.admit(parameters, author: request.author)
         options.expectedByteCount = request.expectedByteCount
         let session = maker.makeSession(

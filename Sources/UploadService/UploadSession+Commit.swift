@@ -80,6 +80,8 @@ extension UploadSession {
     private func put(_ entry: ImportedEntry, of content: any UploadContent, with edit: UploadEdit)
         async throws -> UploadResult
     {
+        // A payload in memory has only blocks that its root reaches.
+        if content.hasUnreachableBlocks { try await layer.open() }
         guard !layer.isBuffering else {
             return try await edit.put(
                 entry, of: content, fileCount: fileCount, from: layer.payload(root: entry.cid))

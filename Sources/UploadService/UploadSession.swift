@@ -224,7 +224,7 @@ final class UploadSession: BlockSink {
             if storedBlocks == nil { storedBlocks = try await reader.open(cid) }
             guard let buffer = try await storedBlocks?.block(cid) else { return nil }
             let bytes = Array(buffer.readableBytesView)
-            try await layer.store(cid, bytes)
+            try await layer.isBuffering ? layer.append(cid, bytes) : layer.store(cid, bytes)
             return bytes
         } catch BlockReadError.notFound {
             return nil

@@ -38,6 +38,7 @@ struct IngestCommand: AsyncParsableCommand {
                 name: "Dataset",
                 subcommands: [
                     DatasetCommand.self, VersionsCommand.self, DiffCommand.self, PruneCommand.self,
+                    UsageCommand.self,
                     PinCommand.self, MirrorCommand.self,
                 ]),
             CommandGroup(

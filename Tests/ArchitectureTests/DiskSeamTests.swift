@@ -99,6 +99,9 @@ struct DiskSeamTests {
             "CShims/CShims.c: return sync_file_range(descriptor, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);",
             "PosixIO/FileDescriptor+Mappings.swift: return repeatingInterrupted { fdatasync(number) } == 0",
         ],
+        "returns a file of the client's source to its name": [
+            "CFileSystems/shim.h: return (int)syscall(SYS_renameat2, source, name, target, name, RENAME_NOREPLACE);"
+        ],
         "only reads the project of a directory": [
             "PosixIO/FileSystem+Projects.swift: let result = ioctl(directory.number, getExtendedAttributes, &words)"
         ],

@@ -33,8 +33,9 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
         case .removedDataExceeded(let byteCount, let allowed):
             "the owner's removed versions and pins still hold \(ByteCountText.text(byteCount)), and its "
                 + "quota allows \(ByteCountText.text(allowed)) of removed data; wait until their undo "
-                + "windows end, or list them (ingest-cli pin ls --removed) and delete some "
-                + "(ingest-cli pin rm --now --removed)"
+                + "windows end, or find the dataset with `ingest-cli du` and free them with "
+                + "`ingest-cli prune NAME --now`; `ingest-cli dataset set NAME --keep-for 1h` "
+                + "shortens later windows, and `ingest-cli pin rm --now --removed CID` frees a pin"
         case .unreadable(let shard) where shard.isOnlyOffline:
             "shard \(shard.number) of this upload cannot be read, because the peers that hold it are "
                 + "down; start them, or repeat the upload"

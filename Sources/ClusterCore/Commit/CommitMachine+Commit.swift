@@ -11,8 +11,26 @@ extension CommitMachine {
         precondition(openShard == nil && deliveries.isEmpty, "a commit follows `seal`")
         // Other uploads may have used the quota since the last shard began.
         try checkQuota(in: state)
+        return prepareExpiryCheck(try commit(of: content, in: shards))
+    }
+
+    /// The commit of an edit whose last shard is about to be sealed.
+    ///
+    /// - Returns: `nil` if it needs the checks of `publish`.
+    func completion(of content: Content, endingWith last: CID, in state: PinsetState)
+        throws(CommitError) -> FinalSeal.Completion?
+    {
+        guard let composition = content.composition, composition.absorbed.isEmpty, !expires
+        else { return nil }
+        try checkShards(absorbing: [], sharesLayers: composition.sharesLayers, in: state)
+        let commit = try commit(of: content, in: shards + [last])
+        return .commit(RootCommit(upload: plan.upload, commit: commit))
+    }
+
+    private func commit(of content: Content, in shards: [CID]) throws(CommitError) -> UploadCommit {
         var commit = UploadCommit(
-            root: content.root, clusterDAG: try clusterDAG().root, shardCount: shards.count,
+            root: content.root, clusterDAG: try clusterDAG(of: shards).root,
+            shardCount: shards.count,
             contentByteCount: content.contentByteCount)
         commit.intent = plan.intent
         commit.intent?.hasOnlyReachableBlocks = !content.hasUnreachableBlocks
@@ -22,7 +40,8 @@ extension CommitMachine {
             commit.liveByteCount = content.storedByteCount + content.reusedByteCount
         }
         commit.fileCount = content.fileCount
-        return prepareExpiryCheck(commit)
+        commit.keyedUpload = content.keyedUpload
+        return commit
     }
 
     mutating func publish(
@@ -33,10 +52,7 @@ extension CommitMachine {
             sharesLayers: commit.composition?.sharesLayers == true, in: state)
         let options = plan.options.pinned(at: now)
         try state.checkExpiry(adding: commit.root, with: plan.options, at: now)
-        let sealed = state.shards(ofUpload: plan.upload).map { shard in
-            RootRecordFile.Shard(
-                shard.description, generation: shard.copy(on: options.coordinator)?.generation ?? 0)
-        }
+        let sealed = sealedShards(in: state)
         var actions: [Action] = []
         // An upload that has ended gets no record. The refusal of its commit gives the reason.
         // A composed commit depends on its base and may be refused, so its record follows it.
@@ -45,25 +61,38 @@ extension CommitMachine {
         {
             let record = RootRecordFile(
                 upload: plan.upload, options: options, commit: commit,
-                clusterNodes: try clusterDAG().nodes, shards: sealed)
+                clusterNodes: try clusterDAG(of: shards).nodes, shards: sealed)
             actions.append(.writeRootRecord(record))
         }
-        let replicas = sealed.map {
-            ShardCopyID(shard: $0.description.cid, generation: $0.generation)
-        }
-        let steps: [CleanUp] = [.makeReadable(replicas)] + Self.completion
+        let steps: [CleanUp] = [.makeReadable(localReplicas(in: state))] + Self.completion
         if defersCommit {
             let root = RootCommit(upload: plan.upload, commit: commit)
             prepared = PreparedCommit(root: root, cleanUp: steps)
             return actions
         }
         actions += [.settle(.commitUpload(plan.upload, commit))] + steps.map(Action.cleanUp)
-        return actions + [.requireRecord(commit.root)]
+        return actions + recording(commit.root)
     }
+
+    func recording(_ root: CID) -> [Action] { plan.defersRecord ? [] : [.requireRecord(root)] }
+
+    func localReplicas(in state: PinsetState) -> [ShardCopyID] {
+        sealedShards(in: state).map {
+            ShardCopyID(shard: $0.description.cid, generation: $0.generation)
+        }
+    }
+
+    private func sealedShards(in state: PinsetState) -> [RootRecordFile.Shard] {
+        state.shards(ofUpload: plan.upload).map { shard in
+            let generation = shard.copy(on: plan.options.coordinator)?.generation ?? 0
+            return RootRecordFile.Shard(shard.description, generation: generation)
+        }
+    }
+
+    private var expires: Bool { plan.options.expireAt != nil || plan.options.lifetime != nil }
 
     private mutating func prepareExpiryCheck(_ commit: UploadCommit) -> [Action] {
         phase = .checkingExpiry(commit)
-        let expires = plan.options.expireAt != nil || plan.options.lifetime != nil
         return expires ? [.synchronizeClock, .catchUp] : [.synchronizeClock]
     }
 
@@ -81,7 +110,9 @@ extension CommitMachine {
         }
     }
 
-    private func clusterDAG() throws(CommitError) -> (root: CID, nodes: [ListNodeBlock]) {
+    private func clusterDAG(of shards: [CID]) throws(CommitError) -> (
+        root: CID, nodes: [ListNodeBlock]
+    ) {
         let builder = ListNodeBuilder()
         do {
             let leaves = try shards.compactMap { try builder.append($0) }

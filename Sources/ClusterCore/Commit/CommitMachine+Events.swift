@@ -20,6 +20,8 @@ extension CommitMachine {
         package var leader: UploadID?
         /// Saves a command for an upload that is certain to write a shard.
         package var reservesOnOpening = false
+        /// The owner writes the root record of an edit, once the next edit can begin.
+        package var defersRecord = false
         /// The upload is already open and registered, and gets `options` with its last shard.
         package internal(set) var isSpare = false
         /// The spare upload that the seal of its last shard opens.
@@ -45,6 +47,8 @@ extension CommitMachine {
         /// Set for an edit, and for a version that shares the layers of its base.
         package var composition: Composition?
         package var attributes: AttributeChange?
+        /// See `UploadCommit.keyedUpload`.
+        package var keyedUpload: UploadID?
 
         package init(root: CID, contentByteCount: Int, storedByteCount: Int) {
             self.root = root
@@ -82,6 +86,8 @@ extension CommitMachine {
         /// - Parameter completion: Is attempted in the command that seals the shard, if possible.
         ///   `isCompleted` has the result after `seal`.
         case closeLastShard(CID, completion: FinalSeal.Completion?)
+        /// Like `closeLastShard`, with the commit of an edit. `seal` and `commit` must follow.
+        case closeLastShardOfEdit(CID, Content)
         /// Waits until all closed shards are sealed. Precedes `reuse`, `commit` and `finish`.
         case seal
         /// Appends existing shards, and waits until they have the upload's redundancy.

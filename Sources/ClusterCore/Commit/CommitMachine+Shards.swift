@@ -139,8 +139,16 @@ extension CommitMachine {
         return actions + [.deliver(number: shard.number, then: sequel)]
     }
 
+    mutating func closeLastShard(
+        _ cid: CID, attempting completion: FinalSeal.Completion?, in state: PinsetState
+    ) throws(CommitError) -> [Action] {
+        let sequel = sequel(with: completion, in: state)
+        attemptsCompletion = sequel.completion != nil
+        return try closeShard(cid, then: sequel, in: state)
+    }
+
     /// What the command that seals the open, last shard does besides.
-    mutating func sequel(with completion: FinalSeal.Completion?, in state: PinsetState)
+    private mutating func sequel(with completion: FinalSeal.Completion?, in state: PinsetState)
         -> FinalSeal.Sequel
     {
         var completion = completion

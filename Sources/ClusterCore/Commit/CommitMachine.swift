@@ -110,9 +110,10 @@ package struct CommitMachine: Sendable {
             return grow(to: fileByteCount, isOptional: true, in: state)
         case .closeShard(let cid): return try closeShard(cid, in: state)
         case .closeLastShard(let cid, let completion):
-            let sequel = sequel(with: completion, in: state)
-            attemptsCompletion = sequel.completion != nil
-            return try closeShard(cid, then: sequel, in: state)
+            return try closeLastShard(cid, attempting: completion, in: state)
+        case .closeLastShardOfEdit(let cid, let content):
+            let completion = try completion(of: content, endingWith: cid, in: state)
+            return try [.synchronizeClock] + closeLastShard(cid, attempting: completion, in: state)
         case .seal:
             if attemptsCompletion { phase = .confirmingCompletion }
             defer { deliveries = [] }
@@ -121,6 +122,8 @@ package struct CommitMachine: Sendable {
         case .checkQuota:
             try checkQuota(in: state)
             return []
+        case .commit(let content) where isCompleted:
+            return [.cleanUp(.makeReadable(localReplicas(in: state)))] + recording(content.root)
         case .commit(let content): return try beginCommit(content, in: state)
         case .prepareCommit(let content):
             defersCommit = true

@@ -22,12 +22,16 @@ extension PinsetState {
     ///
     /// The layer of a new version has its root. With one replica and no index, the loss of that
     /// peer would hide every file of the version.
-    package func needsIndex(shardCount: Int, blockCount: Int, options: UploadOptions) -> Bool {
+    ///
+    /// - Parameter isStacked: The layer is the top of a stack, so its readers know it.
+    package func needsIndex(
+        shardCount: Int, blockCount: Int, options: UploadOptions, isStacked: Bool = false
+    ) -> Bool {
         let policy = options.policy
         if shardCount > 0, options.base != nil, policy.replicationMax == 1, holders.count > 1 {
             return true
         }
-        return writesToDraft(options)
+        return isStacked || writesToDraft(options)
             ? Self.isTooLargeToScan(shardCount: shardCount, blockCount: blockCount)
             : Self.needsIndex(shardCount: shardCount, blockCount: blockCount, policy: policy)
     }

@@ -183,6 +183,14 @@ package final class ShardedWriter {
         try await request(.commit(content))
     }
 
+    /// Seals the shard of an edit and pins its root, in one command if possible.
+    package func sealAndCommit(_ content: CommitMachine.Content) async throws {
+        try await flush()
+        try await closeShard { .closeLastShardOfEdit($0, content) }
+        try await request(.seal)
+        try await commit(content)
+    }
+
     /// Completes a sealed upload that creates no pin.
     package func finish(with command: Command) async throws {
         try await request(.finish(command))

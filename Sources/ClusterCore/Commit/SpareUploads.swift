@@ -31,7 +31,7 @@ package struct SpareUploads: Sendable {
 
     package var isEmpty: Bool { entries.isEmpty }
 
-    /// Adapts the plan of a write that stores at least one block and borrows no shard.
+    /// Adapts the plan of a write. One that gets a spare upload must store at least one block.
     ///
     /// - Parameters:
     ///   - successor: An unused ID.

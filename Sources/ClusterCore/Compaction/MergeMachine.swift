@@ -17,7 +17,7 @@ package struct MergeMachine: Sendable {
     private let promptBlockLimit: Int
     private var hasSeenAllStacks = false
     private var changed: Set<UploadID> = []
-    /// Stacks whose next merge is large or has failed.
+    /// Stacks whose next merge is not prompt, or has failed.
     private var deferred: Set<UploadID> = []
     /// Deferred stacks that the current periodic pass has yet to examine.
     private var due: Set<UploadID> = []
@@ -59,12 +59,12 @@ package struct MergeMachine: Sendable {
             if runs.joined().count < stack.layers.count { deferred.insert(id) }
             for run in runs.reversed() {
                 let sizes = run.map(state.listedBlockCount(ofLayer:))
-                guard let group = Self.group(ofSizes: sizes) else { continue }
-                guard isPeriodic || sizes[group].reduce(0, +) <= promptBlockLimit else {
-                    deferred.insert(id)
+                let groups = Self.groups(ofSizes: sizes).map { Array(Array(run)[$0]) }
+                guard let layers = groups.last(where: { isPeriodic || isPrompt($0, in: state) })
+                else {
+                    if !groups.isEmpty { deferred.insert(id) }
                     continue
                 }
-                let layers = Array(Array(run)[group])
                 guard
                     let rewrite = LayerRewrite(
                         merging: layers, of: stack, by: coordinator, in: state)
@@ -81,8 +81,18 @@ package struct MergeMachine: Sendable {
         if isSwitched { changed.insert(merge.stack) } else { deferred.insert(merge.stack) }
     }
 
-    /// The newest group of layers to merge, given the sizes of all from oldest to newest.
-    static func group(ofSizes sizes: [Int]) -> Range<Int>? { tiers.groups(ofSizes: sizes).last }
+    /// A merge takes five commands, and a small version only one. So layers without an index wait
+    /// until they fill a merge.
+    private func isPrompt(_ layers: [UploadID], in state: PinsetState) -> Bool {
+        guard layers.map(state.listedBlockCount(ofLayer:)).reduce(0, +) <= promptBlockLimit else {
+            return false
+        }
+        return layers.count == Self.tiers.itemLimit
+            || layers.contains { state.index(ofLayout: $0) != nil }
+    }
+
+    /// The groups of layers to merge, given the sizes of all from oldest to newest.
+    static func groups(ofSizes sizes: [Int]) -> [Range<Int>] { tiers.groups(ofSizes: sizes) }
 
     /// Merges of all adjacent layers that the same stacks list. They replace these layers
     /// everywhere, whereas any other merge stores an index besides those of the older versions.

@@ -7,6 +7,8 @@ package enum EditError: Error, CustomStringConvertible {
     case typeConflict(EditPath, existing: EntryKind, needed: EntryKind)
     case invalidName([UInt8])
     case moveIntoItself(from: EditPath, to: EditPath)
+    /// Two edits of one list affect the same path.
+    case overlappingEdits(EditPath, EditPath)
     case attributesTooLarge(EditPath, byteCount: Int)
     /// A limit that also applies to imports.
     case limit(ImportError)
@@ -32,6 +34,9 @@ package enum EditError: Error, CustomStringConvertible {
         case .moveIntoItself(let from, let to):
             "cannot move \(readable(from.joined)) into itself, to \(readable(to.joined)); choose "
                 + "a destination outside of it"
+        case .overlappingEdits(let outer, let inner):
+            "two edits of this request affect \(readable(inner.joined)), because one of them names "
+                + "\(readable(outer.joined)); send them in separate requests"
         case .attributesTooLarge(let path, let count):
             "the attributes of \(readable(path.joined)) have \(count) bytes, the limit is "
                 + "\(PathChange.attributeByteLimit); send less metadata"

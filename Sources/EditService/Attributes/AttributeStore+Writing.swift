@@ -23,7 +23,7 @@ package struct NewVersion {
     let destination: EditDestination
     /// The dataset's newest version.
     var previous: Claim?
-    /// Has every block of `root`.
+    /// Has every block of `root` that is not in `nodes`.
     let content: DatasetReader
     /// Saves reading the new directory nodes.
     package var nodes: [CID: [UInt8]] = [:]

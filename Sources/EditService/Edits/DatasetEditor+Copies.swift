@@ -60,22 +60,11 @@ extension DatasetEditor {
         _ source: CopySource, to path: EditPath, in destination: EditDestination,
         _ mode: Mode = .apply
     ) async throws -> EditOutcome {
-        try destination.checkCIDOptions(
-            of: source.entry.cid, recorded: source.claim?.version?.cidOptions)
-        let tree = drafts.reader.tree(source.content)
         guard destination.draft == nil else {
-            return try await withDraftPayload(of: source.entry.cid, in: destination, mode) {
-                try await layout(toBorrow: source)
-            } fill: {
-                try await fill($0, from: source)
-            } write: { payload, keyed in
-                let view = try await view(of: source)
-                return try await writeToDraft(payload, as: keyed, in: destination, mode) {
-                    view?.flatten(source.path, to: path, time: $0)
-                        ?? tree.flatten(source.entry, at: path, time: $0)
-                }
-            }
+            return try await copyToDraft([(source, path)], in: destination, mode)
         }
+        try checkCIDOptions(of: source, in: destination)
+        let tree = drafts.reader.tree(source.content)
         let entry = try await tree.counting(source.entry)
         var edit = TreeEdit(operation: .put(entry, at: path))
         edit.copy = source.claim.map {
@@ -94,13 +83,48 @@ extension DatasetEditor {
                 // Only the source's version has the blocks.
             }
         }
-        let layer = payloadLayer(
-            .random(), holding: try await layout(toBorrow: source), in: destination)
+        let borrowed = try await layout(toBorrow: source)
+        let layer = payloadLayer(.random(), holding: borrowed, in: destination)
         return try await layer.ending {
-            try await fill(layer, from: source)
+            try await fill(layer, from: source, borrows: !borrowed.isEmpty)
             edit.payload = try await layer.payload(root: entry.cid)
             return try await apply(edit, to: destination, mode)
         }
+    }
+
+    /// Copies entries in one write. No destination may be at or below another.
+    package func copyToDraft(
+        _ given: [(source: CopySource, to: EditPath)], in destination: EditDestination, _ mode: Mode
+    ) async throws -> EditOutcome {
+        for copy in given { try checkCIDOptions(of: copy.source, in: destination) }
+        try Self.checkIndependent(given.map { [$0.to] })
+        let copies = given.sorted { $0.to < $1.to }
+        var borrowed: [[UploadID]] = []
+        for copy in copies { borrowed.append(try await layout(toBorrow: copy.source)) }
+        return try await withDraftPayload(of: copies[0].source.entry.cid, in: destination, mode) {
+            Set(borrowed.joined()).sorted()
+        } fill: { layer in
+            for (copy, layout) in zip(copies, borrowed) {
+                try await fill(layer, from: copy.source, borrows: !layout.isEmpty)
+            }
+        } write: { payload, keyed in
+            var flatteners: [@Sendable (Int64) -> any ChangeSource] = []
+            for (source, path) in copies {
+                let (view, tree) = (try await view(of: source), drafts.reader.tree(source.content))
+                flatteners.append {
+                    view?.flatten(source.path, to: path, time: $0)
+                        ?? tree.flatten(source.entry, at: path, time: $0)
+                }
+            }
+            return try await writeToDraft(payload, as: keyed, in: destination, mode) {
+                [flatteners] time in ChangeMerge(flatteners.map { $0(time) })
+            }
+        }
+    }
+
+    private func checkCIDOptions(of source: CopySource, in destination: EditDestination) throws {
+        try destination.checkCIDOptions(
+            of: source.entry.cid, recorded: source.claim?.version?.cidOptions)
     }
 
     /// The source's version with its attributes; `nil` if it is no version, or only a file.
@@ -134,10 +158,8 @@ extension DatasetEditor {
         return try await peer.driver.read { $0.record(of: claim).map { [$0.upload] } ?? [] }
     }
 
-    private func fill(_ layer: LayerBuilder, from source: CopySource) async throws {
-        guard !layer.writer.plan.options.sources.isEmpty else {
-            return try await layer.copy(source.entry.cid, from: source.content)
-        }
+    private func fill(_ layer: LayerBuilder, from source: CopySource, borrows: Bool) async throws {
+        guard borrows else { return try await layer.copy(source.entry.cid, from: source.content) }
         let held = try await layer.heldReader(root: source.root)
         try await layer.take(source.entry.cid, from: held, copyingShardsUpTo: 0)
     }

@@ -7,6 +7,16 @@ import Pinset
 import ShardPlanner
 import ShardReading
 
+package struct PathMove: Sendable {
+    package let from: EditPath
+    package let to: EditPath
+
+    package init(from: EditPath, to: EditPath) {
+        self.from = from
+        self.to = to
+    }
+}
+
 /// Edits that go to a draft, as flattened changes with a payload that has all of their blocks.
 extension DatasetEditor {
     /// Up to this many changes share a batch with other requests.
@@ -15,8 +25,8 @@ extension DatasetEditor {
 
     private static var now: Int64 { Int64(LogTime.wallClock().millisecondsSinceEpoch) }
 
-    /// Whether a request with a key needs no upload of its own to write to a draft.
-    package func recordsKeysInBatches() async throws -> Bool {
+    /// Whether a small edit, and a small write with a key, need no upload of their own.
+    package func sharesUploads() async throws -> Bool {
         try await peer.driver.read(.committed) { $0.clusterVersion >= KeyedRequest.requiredVersion }
     }
 
@@ -51,22 +61,42 @@ extension DatasetEditor {
         }
     }
 
-    func moveInDraft(_ from: EditPath, to: EditPath, in destination: EditDestination, _ mode: Mode)
+    /// Moves entries in one write. No move may affect a path of another.
+    package func moveInDraft(_ moves: [PathMove], in destination: EditDestination, _ mode: Mode)
         async throws -> EditOutcome
     {
-        guard from == to || !from.contains(to) else {
-            throw EditError.moveIntoItself(from: from, to: to)
+        for move in moves where move.from != move.to && move.from.contains(move.to) {
+            throw EditError.moveIntoItself(from: move.from, to: move.to)
         }
-        for _ in 0..<Self.moveAttemptLimit {
+        try Self.checkIndependent(moves.map { [$0.from, $0.to] })
+        let sorted = moves.sorted { $0.to < $1.to }
+        var attempt = 1
+        while true {
             do {
-                return try await attemptMove(from, to: to, in: destination, mode)
-            } catch DatasetEditError.sourceChanged {
-                continue
+                return try await attemptMoves(sorted, in: destination, mode)
+            } catch DatasetEditError.sourceChanged where attempt < Self.moveAttemptLimit {
+                attempt += 1
             } catch let refused as CommandRefused {
                 guard case .baseUnavailable = refused.refusal else { throw refused }
+                guard attempt < Self.moveAttemptLimit else {
+                    throw DatasetEditError.sourceChanged(sorted[0].from)
+                }
+                attempt += 1
             }
         }
-        throw DatasetEditError.sourceChanged(from)
+    }
+
+    /// Refuses a list in which the paths of one item are at or below those of another.
+    static func checkIndependent(_ items: [[EditPath]]) throws {
+        let paths = items.enumerated().flatMap { item, paths in paths.map { ($0, item) } }
+        var outer: (path: EditPath, item: Int)?
+        for (path, item) in paths.sorted(by: <) {
+            guard let known = outer, known.path.contains(path) else {
+                outer = (path, item)
+                continue
+            }
+            guard known.item == item else { throw EditError.overlappingEdits(known.path, path) }
+        }
     }
 
     /// Lets the tags and headers that wait in drafts follow their files through a move of the version.
@@ -116,14 +146,14 @@ extension DatasetEditor {
         let layer = payloadLayer(id, holding: try await sources(), in: destination)
         return try await layer.ending {
             let keyed = mode.key == nil ? nil : KeyedRequest(upload: id, root: root)
-            if keyed != nil, try await !recordsKeysInBatches() { try await layer.open() }
+            if keyed != nil, try await !sharesUploads() { try await layer.open() }
             try await fill(layer)
             return try await write(layer.payload(root: root), keyed)
         }
     }
 
-    private func attemptMove(
-        _ from: EditPath, to: EditPath, in destination: EditDestination, _ mode: Mode
+    private func attemptMoves(
+        _ moves: [PathMove], in destination: EditDestination, _ mode: Mode
     ) async throws -> EditOutcome {
         let time = Self.now
         let (base, writes, attributes) = try await peer.driver.read { state in
@@ -152,21 +182,26 @@ extension DatasetEditor {
             let held = try await layer.heldReader(root: .emptyInline)
             view = makeView(held)
             try await Self.take(
-                filesOf: view.flatten(from, to: to, time: time), from: held, to: layer)
+                filesOf: ChangeMerge(view.flatten(moves, time: time)), from: held, to: layer)
         } write: { payload, keyed in
-            guard try await view.entry(at: from) != nil else { throw EditError.missingPath(from) }
-            let moved = try await view.digest(of: from)
+            var digests: [Int] = []
+            for move in moves {
+                guard let digest = try await view.digest(of: move.from) else {
+                    throw EditError.missingPath(move.from)
+                }
+                digests.append(digest)
+            }
+            let removals = ChangeBatch(Self.removals(of: moves.map(\.from), time: time))
             var request = DraftRequest(
                 .stream { [view] in
-                    ChangeMerge([
-                        ChangeBatch(Self.removals(of: [from], time: time)).source,
-                        view.flatten(from, to: to, time: time),
-                    ])
+                    ChangeMerge([removals.source] + view.flatten(moves, time: time))
                 }, payload: payload)
             // The removal must not take a write with it that has arrived in the meantime.
-            request.condition = { snapshot in
-                guard try await snapshot.view.digest(of: from) != moved else { return }
-                throw DatasetEditError.sourceChanged(from)
+            request.condition = { [digests] snapshot in
+                for (move, digest) in zip(moves, digests)
+                where try await snapshot.view.digest(of: move.from) != digest {
+                    throw DatasetEditError.sourceChanged(move.from)
+                }
             }
             return try await write(request, as: keyed, to: destination, mode)
         }
@@ -263,6 +298,10 @@ extension DatasetEditor {
 }
 
 extension DraftView {
+    fileprivate func flatten(_ moves: [PathMove], time: Int64) -> [any ChangeSource] {
+        moves.map { flatten($0.from, to: $0.to, time: time) }
+    }
+
     /// Covers the names, content and attributes at and below a path. Valid only within this process.
     fileprivate func digest(of path: EditPath) async throws -> Int? {
         guard try await entry(at: path) != nil else { return nil }

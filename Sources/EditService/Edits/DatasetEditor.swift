@@ -99,7 +99,7 @@ package final class DatasetEditor: Sendable {
         _ from: EditPath, to: EditPath, in destination: EditDestination, _ mode: Mode = .apply
     ) async throws -> EditOutcome {
         guard destination.draft == nil else {
-            return try await moveInDraft(from, to: to, in: destination, mode)
+            return try await moveInDraft([PathMove(from: from, to: to)], in: destination, mode)
         }
         if !mode.isDryRun { try await copyPendingAmendments(from, to: to, in: destination) }
         return try await apply(
@@ -170,9 +170,12 @@ package final class DatasetEditor: Sendable {
         destination.options.sources =
             (edit.payload.upload.map { [$0.upload] } ?? []) + edit.omittedLayers
         if mode.isDryRun { return try await runAttempts(of: edit, to: destination, mode) }
-        return try await locks.withLock(of: destination) {
+        let outcome = try await locks.withLock(of: destination) {
             try await runAttempts(of: edit, to: destination, mode)
         }
+        // The next edit stores its shard meanwhile.
+        if let root = outcome.root { try await peer.recorder.record(root.cid) }
+        return outcome
     }
 
     private func runAttempts(of edit: TreeEdit, to destination: EditDestination, _ mode: Mode)
@@ -185,6 +188,7 @@ package final class DatasetEditor: Sendable {
         while true {
             let id = try await nextUpload(for: mode)
             if let earlier = try await earlierOutcome(of: id) { return earlier }
+            if let keyed = edit.keyedUpload { try await checkUnused(keyed) }
             let step: EditMachine.Step
             (machine, step) = try await next(of: machine)
             switch step {
@@ -198,6 +202,7 @@ package final class DatasetEditor: Sendable {
                 do {
                     var attempt = try await attempt(edit, on: basis, to: destination)
                     attempt.prefersStack = hasMetDamage
+                    attempt.sharesUploads = try await sharesUploads()
                     if hasMetDamage { try await attempt.checkRuns() }
                     return try await run(attempt, as: id, mode)
                 } catch  where error.isDamage && !hasMetDamage {
@@ -246,13 +251,19 @@ package final class DatasetEditor: Sendable {
         -> EditOutcome
     {
         let (destination, version) = (attempt.destination, attempt.basis.version)
-        let result = mode.isDryRun ? try await attempt.preview() : try await attempt.commit(as: id)
+        let (result, upload): (EditResult, UploadID?)
+        if mode.isDryRun {
+            (result, upload) = (try await attempt.preview(), nil)
+        } else {
+            let keyed = mode.key == nil ? attempt.edit.keyedUpload : id
+            (result, upload) = try await attempt.commit(as: id, keyedAs: keyed)
+        }
         var document = EditDocument(
             dataset: attempt.basis.options.name, draft: destination.draft,
             changed: result.root.cid != version?.root
                 || destination.options.request?.isNewVersion == true)
         if !document.changed { document.version = version?.version?.number }
-        if !mode.isDryRun, let committed = try await earlierOutcome(of: id) {
+        if let upload, let committed = try await earlierOutcome(of: upload) {
             document = committed.document
         }
         document.root = result.root.cid.description
@@ -292,6 +303,12 @@ package final class DatasetEditor: Sendable {
                 guard case .uploadEnded = refused.refusal else { throw refused }
             }
         }
+    }
+
+    /// The caller then responds with the result of the repetition that was faster.
+    private func checkUnused(_ keyed: UploadID) async throws {
+        guard try await peer.driver.read(.applied, { $0.isTaken(keyed) }) else { return }
+        throw CommandRefused(refusal: .uploadExists(keyed))
     }
 
     func earlierOutcome(of id: UploadID) async throws -> EditOutcome? {

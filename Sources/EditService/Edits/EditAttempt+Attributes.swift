@@ -7,13 +7,21 @@ import ShardPlanner
 import ShardReading
 
 extension EditAttempt {
-    /// Commits a sealed attempt with the attributes of its version.
+    /// Commits an attempt with the attributes of its version.
     ///
-    /// - Parameter tree: Reads the runs of the draft that is committed.
+    /// - Parameters:
+    ///   - sealed: `nil` if the layer is small, and the commit seals it.
+    ///   - blocks: Has the payload and the runs of the draft that is committed.
     func commit(
-        _ content: CommitMachine.Content, of sealed: SealedUpload, in builder: LayerBuilder,
-        reading tree: TreeReader
+        _ content: CommitMachine.Content, of sealed: SealedUpload?, in builder: LayerBuilder,
+        over held: DatasetReader, reading blocks: OverlaidBlocks
     ) async throws {
+        func propose(_ change: AttributeChange?) async throws {
+            var content = content
+            content.attributes = change
+            guard sealed == nil else { return try await builder.writer.commit(content) }
+            try await builder.writer.sealAndCommit(content)
+        }
         let (isRepeated, previous) = try await editor.peer.driver.read { [basis] state in
             (
                 state.repeatedClaim(on: content.root, by: basis.options) != nil,
@@ -21,22 +29,20 @@ extension EditAttempt {
             )
         }
         let copy = copy(in: previous)
-        guard !isRepeated || copy != nil || !runs.isEmpty else {
-            return try await builder.writer.commit(content)
-        }
+        guard !isRepeated || copy != nil || !runs.isEmpty else { return try await propose(nil) }
         var attempted = destination
         attempted.options = basis.options
-        var version = NewVersion(
-            root: content.root,
-            in: try await builder.heldReader(root: content.root, including: absorbed + [sealed]),
-            after: previous, to: attempted)
-        (version.nodes, version.copy, version.isAmendment) = (builder.nodes, copy, isRepeated)
-        if !runs.isEmpty { version.committed = { edit.selection(tree.changes(inRuns: runs)) } }
-        try await editor.drafts.reader.attributes.adding(version) { change in
-            var content = content
-            content.attributes = change
-            try await builder.writer.commit(content)
+        var stored = held
+        if let sealed {
+            stored = try await builder.heldReader(
+                root: content.root, including: absorbed + [sealed])
         }
+        var version = NewVersion(root: content.root, in: stored, after: previous, to: attempted)
+        version.nodes = builder.nodes.merging(blocks.memory) { node, _ in node }
+        (version.copy, version.isAmendment) = (copy, isRepeated)
+        let tree = editor.tree(blocks)
+        if !runs.isEmpty { version.committed = { edit.selection(tree.changes(inRuns: runs)) } }
+        try await editor.drafts.reader.attributes.adding(version, commit: propose)
     }
 
     private func copy(in previous: Claim?) -> NewVersion.Copy? {

@@ -5,6 +5,7 @@ import IngestAPI
 import Logging
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
 import ShardPlanner
 import ShardReading
@@ -12,6 +13,8 @@ import Spill
 
 /// Applies an edit to one version, and stores and commits the result.
 struct EditAttempt {
+    private struct NothingToStore: Error {}
+
     /// A flat version takes the blocks of shards up to this size into its own, so that repeated
     /// small edits do not leave a shard each. Each edit stores half of this again on average.
     static let copiedShardByteLimit = 16 << 10
@@ -24,6 +27,8 @@ struct EditAttempt {
     let editor: DatasetEditor
     /// A stack can list a lost shard, whereas a flat version must read or borrow every block.
     var prefersStack = false
+    /// Whether it may use a spare upload, and commit with the command that seals its shard.
+    var sharesUploads = false
     /// The writes of a commit that are removed from the draft without being applied.
     private(set) var skipped: Set<UploadID> = []
 
@@ -49,12 +54,15 @@ struct EditAttempt {
         }
     }
 
+    /// Reads the base and the writes without holding them.
+    private func openBase() async throws -> DatasetReader {
+        let holders = [basis.base?.upload].compactMap(\.self) + basis.writes.map(\.id)
+        return try await editor.reader.open(subject) { holders.flatMap($0.indexedLayers(of:)) }
+    }
+
     /// Computes the result without storing anything.
     func preview() async throws -> EditResult {
-        let holders = [basis.base?.upload].compactMap(\.self) + basis.writes.map(\.id)
-        let content = try await editor.reader.open(subject) {
-            holders.flatMap($0.indexedLayers(of:))
-        }
+        let content = try await openBase()
         var blocks = OverlaidBlocks(edit.payload, over: [content, edit.source].compactMap(\.self))
         blocks.hasLostShards = try await !lostShards(of: basis.base?.upload).isEmpty
         try await checkNotOvertaken(reading: editor.tree(blocks))
@@ -63,24 +71,76 @@ struct EditAttempt {
         return result
     }
 
-    /// After an error, the upload is aborted and the payload is as it was.
-    func commit(as id: UploadID) async throws -> EditResult {
+    /// After an error, the upload is aborted and the payload is as it was. After a success, the
+    /// caller writes the root record.
+    ///
+    /// - Parameters:
+    ///   - id: For the upload, unless the edit is small.
+    ///   - keyed: The ID under which the state must remember the result.
+    /// - Returns: Also the upload that has been committed.
+    func commit(as id: UploadID, keyedAs keyed: UploadID?) async throws -> (
+        result: EditResult, upload: UploadID
+    ) {
+        if isSmall {
+            let builder = try await editor.drafts.writer.spares.openLayer(plan(.random()))
+            do {
+                return (try await commit(with: builder, keyedAs: keyed), builder.id)
+            } catch is NothingToStore {
+                // Only the seal of a shard would have given the spare upload its options.
+            } catch {
+                try await checkBaseIsCurrent(after: error)
+                throw error
+            }
+        }
+        let builder = LayerBuilder(plan(id), peer: editor.peer, reader: editor.reader)
+        try await builder.open()
+        return (try await commit(with: builder, keyedAs: keyed == id ? nil : keyed), id)
+    }
+
+    /// Others yield to an edit that has lost repeatedly only if they see its upload.
+    private var isSmall: Bool {
+        sharesUploads && basis.options.sources.isEmpty && !prefersStack
+            && basis.options.request?.conflictCount == 0
+    }
+
+    private func plan(_ id: UploadID) -> CommitMachine.Plan {
         var attempted = destination
         (attempted.options, attempted.intent) = (basis.options, basis.intent)
         // The reservation grows with the nodes that are written.
         attempted.options.expectedByteCount = edit.payload.memoryByteCount + 1
-        let builder = LayerBuilder(attempted.plan(id), peer: editor.peer, reader: editor.reader)
-        try await builder.open()
+        var plan = attempted.plan(id)
+        plan.defersRecord = true
+        return plan
+    }
+
+    /// A spare upload does not hold the base, so its blocks may have been deleted under the attempt.
+    private func checkBaseIsCurrent(after error: any Error) async throws {
+        guard error is BlockReadError || error.isDamage, let base = basis.base?.upload,
+            let version = basis.version?.id
+        else { return }
+        let current = try await editor.peer.driver.read { state in
+            state.claim(version).flatMap { state.record(of: $0)?.upload }
+        }
+        if current != base { throw CommandRefused(refusal: .baseUnavailable(base)) }
+    }
+
+    private func commit(with builder: LayerBuilder, keyedAs keyed: UploadID?) async throws
+        -> EditResult
+    {
         do {
-            return try await commit(with: builder)
+            return try await store(in: builder, keyedAs: keyed)
         } catch {
             await builder.abort(reason: "\(error)")
             throw error
         }
     }
 
-    private func commit(with builder: LayerBuilder) async throws -> EditResult {
-        let held = try await builder.heldReader(root: subject, including: absorbed)
+    private func store(in builder: LayerBuilder, keyedAs keyed: UploadID?) async throws
+        -> EditResult
+    {
+        let isSpare = builder.writer.plan.isSpare
+        let held =
+            try await isSpare ? openBase() : builder.heldReader(root: subject, including: absorbed)
         let lost = try await lostShards(of: basis.base?.upload)
         var blocks = OverlaidBlocks(edit.payload, over: [held])
         blocks.hasLostShards = !lost.isEmpty
@@ -89,6 +149,8 @@ struct EditAttempt {
             builder: builder, memory: blocks.memory, held: held,
             copiedShardByteLimit: isCommit ? 0 : Self.copiedShardByteLimit)
         var sharesLayers = try await mayShareLayers(keptByteCount: baseByteCount)
+        let extendsSmallBase = try await sharesLayers ? false : onlyAdds(reading: blocks)
+        if extendsSmallBase { sharesLayers = true }
         // The tree need not change when a file is put again to replace a lost copy.
         if !blocks.memory.isEmpty, case .put(let entry, _) = edit.operation,
             try await keepsMemoryPayload()
@@ -103,14 +165,16 @@ struct EditAttempt {
         let result = try await write(to: nodes, isFlat: !sharesLayers, reading: blocks)
         let added = try await newByteCount(in: result)
         let kept = try await keptByteCount(after: result, adding: added, reading: blocks)
-        if sharesLayers, try await !mayShareLayers(keptByteCount: kept) {
+        if sharesLayers, !extendsSmallBase, try await !mayShareLayers(keptByteCount: kept) {
             sharesLayers = false
             _ = try await write(to: nodes, isFlat: true, reading: blocks)
         }
         if sharesLayers { try await restoreNodes(of: lost, from: held, in: builder) }
         let totals = try await baseTotals(reading: blocks)
         try await checkNotHidden(reading: editor.tree(blocks))
-        let sealed = try await builder.seal(root: result.root.cid)
+        let sealsWithCommit = try await isSmall ? builder.isSmall(isStacked: sharesLayers) : false
+        if builder.writer.shardCount == 0, isSpare { throw NothingToStore() }
+        let sealed = sealsWithCommit ? nil : try await builder.seal(root: result.root.cid)
         var content = CommitMachine.Content(
             root: result.root.cid,
             contentByteCount: Self.total(totals.byteCount, adding: result.fileByteCountDelta),
@@ -120,7 +184,8 @@ struct EditAttempt {
         content.reusedByteCount = sharesLayers ? kept + listed : builder.borrowedByteCount
         content.composition = Composition(sharesLayers: sharesLayers, absorbed: absorbed)
         if sharesLayers, keepsNewBlocks { content.composition?.keepsNewBlocks = true }
-        try await commit(content, of: sealed, in: builder, reading: editor.tree(blocks))
+        content.keyedUpload = keyed
+        try await commit(content, of: sealed, in: builder, over: held, reading: blocks)
         return result
     }
 
@@ -252,6 +317,20 @@ struct EditAttempt {
                 ? $0.mayListLayers(of: base, with: options)
                 : $0.sharesLayers(of: base, with: options, keptByteCount: keptByteCount)
         }
+    }
+
+    /// Whether a small put replaces nothing in a base that is too large to copy. A flat version
+    /// would then free nothing, and need an index of its own.
+    private func onlyAdds(reading blocks: OverlaidBlocks) async throws -> Bool {
+        guard isSmall, case .put = edit.operation, basis.mayStack, !basis.needsStrengthening,
+            let base = basis.base, base.payloadByteCount > Self.copiedShardByteLimit
+        else { return false }
+        let mayList = try await editor.peer.driver.read { [options = basis.options] in
+            $0.mayListLayers(of: base.upload, with: options)
+        }
+        guard mayList else { return false }
+        let result = try await apply(reading: blocks) { _, _ in }
+        return result.addedCount > 0 && result.replacedCount == 0 && result.removedCount == 0
     }
 
     /// What the edit adds, without the blocks that its payload has in common with the base.

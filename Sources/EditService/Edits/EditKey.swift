@@ -6,7 +6,8 @@ import ShardPlanner
 /// Identifies the repetitions of one request, so that it is applied at most once.
 ///
 /// Its attempts take their upload IDs from one sequence, and each begins only after the state has
-/// recorded the abort of the previous one. The state thus remembers the result with its uploads.
+/// recorded the abort of the previous one. The state thus remembers the result with its uploads. A
+/// small write opens no upload with that ID, and its commit creates the record.
 package struct EditKey: Sendable {
     private let text: String
 

@@ -10,7 +10,7 @@ package struct PutTerms: Sendable {
     package var addsOnly = false
     /// The result must not depend on stored copies of the payload's blocks.
     package var keepsAllBlocks = false
-    /// The ID under which the state remembers a write to a draft, if the request has a key.
+    /// The ID under which the state remembers the edit, if the request has a key.
     package var keyedUpload: UploadID?
 
     package init() {}
@@ -49,6 +49,9 @@ struct TreeEdit: Sendable {
     /// What a commit requires of its draft.
     var expectedDraft: DraftCondition?
     var commitBasis = CommitBasis.eachWrite
+
+    /// A payload that is an upload has the ID of the key, and records the result itself.
+    var keyedUpload: UploadID? { payload.upload == nil ? terms.keyedUpload : nil }
 
     /// The size of the payload's DAG.
     var addedByteCount: Int {

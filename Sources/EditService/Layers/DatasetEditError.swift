@@ -84,7 +84,7 @@ extension EditError: CodedError {
         switch self {
         case .missingPath: .notFound
         case .typeConflict: .typeConflict
-        case .invalidName, .moveIntoItself: .badPath
+        case .invalidName, .moveIntoItself, .overlappingEdits: .badPath
         case .attributesTooLarge: .badParameter
         case .limit(.pathTooDeep), .limit(.pathTooLong), .limit(.nameTooLong): .badPath
         case .limit: .blockTooLarge

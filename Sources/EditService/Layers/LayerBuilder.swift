@@ -230,6 +230,18 @@ package final class LayerBuilder: BlockSink {
         return SealedUpload(upload: id, root: root, shardCount: writer.shardCount)
     }
 
+    /// Whether it consists of one open shard that needs no index, and `nodes` is complete.
+    ///
+    /// - Parameter isStacked: The layer will be the top of a stack.
+    func isSmall(isStacked: Bool) async throws -> Bool {
+        try await flushCopies()
+        try await writer.flush()
+        guard writer.shardCount == 1, borrowing.duplicates.isEmpty,
+            nodeByteCount < Self.nodeByteLimit
+        else { return false }
+        return try await !needsIndex(newShardCount: 1, isStacked: isStacked)
+    }
+
     /// The blocks in memory, or else the sealed upload.
     package func payload(root: CID) async throws -> Payload {
         if let buffer { return .blocks(buffer.blocks) }
@@ -281,7 +293,7 @@ package final class LayerBuilder: BlockSink {
         }
     }
 
-    private func needsIndex(newShardCount: Int) async throws -> Bool {
+    private func needsIndex(newShardCount: Int, isStacked: Bool = false) async throws -> Bool {
         // Only the index tells the layer's blocks from the others in a borrowed shard.
         guard borrowing.shards.isEmpty else { return true }
         return try await peer.driver.read(.applied) {
@@ -289,7 +301,8 @@ package final class LayerBuilder: BlockSink {
             // An earlier session may have attached the index of the other kind of layout.
             state.index(ofLayout: plan.upload) != nil
                 || state.needsIndex(
-                    shardCount: newShardCount, blockCount: blockCount, options: plan.options)
+                    shardCount: newShardCount, blockCount: blockCount, options: plan.options,
+                    isStacked: isStacked)
         }
     }
 }

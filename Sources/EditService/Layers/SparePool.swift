@@ -20,8 +20,8 @@ package final class SparePool: Sendable {
         self.reader = reader
     }
 
-    /// - Parameter plan: Of a write that stores at least one block and borrows no shard. The layer
-    ///   may have another ID.
+    /// - Parameter plan: The layer may have another ID. It must then store at least one block, and
+    ///   holds its base and sources only once it is sealed.
     package func openLayer(_ plan: CommitMachine.Plan) async throws -> LayerBuilder {
         let adapted = try await peer.driver.read(.committed) { state in
             self.spares.withLock {

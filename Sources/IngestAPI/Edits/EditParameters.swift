@@ -38,7 +38,12 @@ package struct EditParameters: Equatable, Sendable {
         }
     }
 
+    /// The most paths to remove, and the most moves or copies, of one request.
+    package static let listLimit = 10_000
+
     package var operation: Operation
+    /// Further moves or copies, which go to the same draft in the same write.
+    package private(set) var others: [Operation] = []
     package var name: String
     package var owner: String?
     package var draft: String?
@@ -68,7 +73,13 @@ package struct EditParameters: Equatable, Sendable {
             "name", "owner", "draft", "draft-id", "dry-run", "profile", "message", "if-version",
         ]
         var reader = try ParameterReader(
-            items, accepting: common + kind.names, repeatable: ["path"])
+            items, accepting: common + kind.names, repeatable: ["path", "from", "to"])
+        let listed = items.filter { $0.name == "path" || $0.name == "from" }
+        if let excess = listed.dropFirst(Self.listLimit).first {
+            throw .unsupported(
+                name: excess.name, value: excess.value ?? "",
+                advice: "a request takes at most \(Self.listLimit); send the others separately")
+        }
         name = try reader.datasetName()
         owner = try reader.text("owner")
         draft = try reader.draftName()
@@ -81,18 +92,32 @@ package struct EditParameters: Equatable, Sendable {
         profile = try reader.profile()
         version = try VersionParameters(&reader, name: name)
         if kind != .commit { try version.checkApplies(toDraft: draft) }
-        operation = try Self.operation(kind, &reader)
+        // An empty value would pair each later source with another destination.
+        for name in ["from", "to"] where reader.isEmpty(name) { throw .missing(name: name) }
+        let sourceOwner = try reader.text("from-owner")
+        operation = try Self.operation(kind, &reader, sourceOwner: sourceOwner)
+        while reader.has("from") || reader.has("to") {
+            others.append(try Self.operation(kind, &reader, sourceOwner: sourceOwner))
+        }
+        guard others.isEmpty || draft != nil else {
+            throw .unsupported(
+                name: "from", value: listed.last?.value ?? "",
+                advice: "several pairs of from and to require draft")
+        }
     }
 
     /// Parsing them gives an equal value.
     package var queryItems: [QueryItem] {
         var values: [(String, String?)] = [("name", name), ("owner", owner), ("draft", draft)]
-        switch operation {
-        case .remove(let paths): values += paths.map { ("path", "\($0)") }
-        case .move(let from, let to): values += [("from", "\(from)"), ("to", "\(to)")]
-        case .copy(let from, let owner, let to):
-            values += [("from", from), ("from-owner", owner), ("to", "\(to)")]
-        case .commit: break
+        for (number, operation) in ([operation] + others).enumerated() {
+            switch operation {
+            case .remove(let paths): values += paths.map { ("path", "\($0)") }
+            case .move(let from, let to): values += [("from", "\(from)"), ("to", "\(to)")]
+            case .copy(let from, let owner, let to):
+                values += [("from", from), ("from-owner", number == 0 ? owner : nil)]
+                values.append(("to", "\(to)"))
+            case .commit: break
+            }
         }
         values += [("dry-run", isDryRun ? "true" : nil), ("profile", profile?.rawValue)]
         values.append(("draft-id", draftIdentity?.description))
@@ -104,7 +129,9 @@ package struct EditParameters: Equatable, Sendable {
             + version.queryItems
     }
 
-    private static func operation(_ kind: Kind, _ reader: inout ParameterReader)
+    private static func operation(
+        _ kind: Kind, _ reader: inout ParameterReader, sourceOwner: String?
+    )
         throws(ParameterError) -> Operation
     {
         switch kind {
@@ -118,7 +145,7 @@ package struct EditParameters: Equatable, Sendable {
                 to: try DatasetPath(reader.required("to"), parameter: "to"))
         case .copy:
             return .copy(
-                from: try reader.required("from"), owner: try reader.text("from-owner"),
+                from: try reader.required("from"), owner: sourceOwner,
                 to: try DatasetPath(reader.required("to"), parameter: "to"))
         case .commit: return .commit
         }

@@ -1,20 +1,44 @@
 /// The `keep-…` parameters of a prune or a policy. `nil` is omitted, and 0 turns a rule off.
 package struct RetentionParameters: Equatable, Sendable {
-    package static let names = ["keep-last", "keep-daily", "keep-weekly", "keep-monthly"]
+    package static let names = [
+        "keep-last", "keep-within", "keep-hourly", "keep-daily", "keep-weekly", "keep-monthly",
+    ]
 
     package var last: Int?
+    /// In milliseconds.
+    package var within: Int?
+    package var hourly: Int?
     package var daily: Int?
     package var weekly: Int?
     package var monthly: Int?
 
-    package var isEmpty: Bool { [last, daily, weekly, monthly].allSatisfy { $0 == nil } }
+    package var isEmpty: Bool {
+        [last, within, hourly, daily, weekly, monthly].allSatisfy { $0 == nil }
+    }
 
     init(_ reader: inout ParameterReader) throws(ParameterError) {
         let range = 0...Int(Int32.max)
         last = try reader.number("keep-last", in: range)
+        within = try reader.milliseconds("keep-within", off: "0")
+        hourly = try reader.number("keep-hourly", in: range)
         daily = try reader.number("keep-daily", in: range)
         weekly = try reader.number("keep-weekly", in: range)
         monthly = try reader.number("keep-monthly", in: range)
+    }
+}
+
+extension ParameterReader {
+    /// A duration of at least a second, or 0 for the word that turns the setting off.
+    fileprivate mutating func milliseconds(_ name: String, off: String) throws(ParameterError)
+        -> Int?
+    {
+        guard let text = try text(name) else { return nil }
+        if text == off { return 0 }
+        guard let duration = GoDuration.parse(text), duration >= .seconds(1) else {
+            throw .invalid(
+                name: name, value: text, expected: "\(off), or a duration from 1s, such as 10m")
+        }
+        return Int(duration / .milliseconds(1))
     }
 }
 
@@ -22,7 +46,7 @@ package struct RetentionParameters: Equatable, Sendable {
 package struct DatasetParameters: Equatable, Sendable {
     private static let ownNames =
         RetentionParameters.names + [
-            "retention", "shard-size", "compress", "auto-commit", "lock-for", "owner",
+            "retention", "shard-size", "compress", "auto-commit", "lock-for", "keep-for", "owner",
         ]
     private static let pinNames = [
         "replication", "replication-min", "replication-max", "erasure", "erasure-min",
@@ -38,6 +62,8 @@ package struct DatasetParameters: Equatable, Sendable {
     package let removesRetention: Bool
     /// How long after its last write a draft is committed, in milliseconds; 0 turns that off.
     package let autoCommitDelay: Int?
+    /// How long a pruned version can be restored, in milliseconds; 0 returns to the default.
+    package let undoWindow: Int?
     /// For `LockParameters.policy`.
     package let lockFor: String?
 
@@ -50,7 +76,8 @@ package struct DatasetParameters: Equatable, Sendable {
         shardByteLimit = try reader.size("shard-size")
         compress = try reader.flag("compress")
         retention = try RetentionParameters(&reader)
-        autoCommitDelay = try reader.text("auto-commit").map(Self.autoCommitDelay)
+        autoCommitDelay = try reader.milliseconds("auto-commit", off: "off")
+        undoWindow = try reader.milliseconds("keep-for", off: "default")
         lockFor = try reader.text("lock-for")
         let mode = try reader.text("retention")
         try reader.finish(known: Self.ownNames + Self.pinNames)
@@ -68,16 +95,6 @@ package struct DatasetParameters: Equatable, Sendable {
             throw .invalid(
                 name: "unset", value: field.rawValue, expected: "user-allocations or meta-KEY")
         }
-    }
-
-    private static func autoCommitDelay(_ text: String) throws(ParameterError) -> Int {
-        if text == "off" { return 0 }
-        guard let delay = GoDuration.parse(text), delay >= .seconds(1) else {
-            throw .invalid(
-                name: "auto-commit", value: text,
-                expected: "off, or a duration from 1s, such as 10m")
-        }
-        return Int(delay / .milliseconds(1))
     }
 }
 
@@ -97,6 +114,9 @@ package struct CatalogParameters: Equatable, Sendable {
     /// Only the caller's own dataset is meant.
     package let isOwn: Bool
     package let isDryRun: Bool
+    /// A prune also deletes the versions that were removed earlier.
+    package let purges: Bool
+    package let showsUsage: Bool
     package let retention: RetentionParameters
     /// A new name or owner.
     package let destination: String?
@@ -122,6 +142,8 @@ package struct CatalogParameters: Equatable, Sendable {
         isRemoved = try reader.flag("removed") ?? false
         isOwn = try reader.flag("own") ?? false
         isDryRun = try reader.flag("dry-run") ?? false
+        purges = try reader.flag("purge") ?? false
+        showsUsage = try reader.flag("usage") ?? false
         retention = try RetentionParameters(&reader)
         destination = try reader.text("to")
         version = try reader.text("version")
@@ -138,5 +160,45 @@ package struct CatalogParameters: Equatable, Sendable {
         reference = try reader.text("ref")
         allowsPath = try reader.flag("path") ?? false
         scope = try reader.choice("scope") ?? .pinned
+    }
+}
+
+/// The query of `GET /catalog/{name}/versions`.
+package struct VersionListParameters: Equatable, Sendable {
+    private static let longestWait = Duration.seconds(300)
+
+    package let limit: Int
+    package let after: String?
+    package let isRemoved: Bool
+    /// Selects the versions that differ from their predecessors at this path.
+    package let path: DatasetPath?
+    /// Selects the versions above this number, oldest first.
+    package let since: Int?
+    /// How long the response waits for such a version.
+    package let wait: Duration
+
+    package init(parsing items: [QueryItem]) throws(ParameterError) {
+        var reader = try ParameterReader(
+            items, accepting: ["owner", "removed", "limit", "after", "path", "since", "wait"])
+        let pageLimit = CatalogParameters.pageLimit
+        limit = try reader.number("limit", in: 1...pageLimit) ?? pageLimit
+        after = try reader.text("after")
+        isRemoved = try reader.flag("removed") ?? false
+        path =
+            if let text = try reader.text("path") { try DatasetPath(text, parameter: "path") } else
+            { nil }
+        since = try reader.number("since", in: 0...Int.max)
+        wait = .milliseconds(try reader.milliseconds("wait", off: "0") ?? 0)
+        if wait > .zero, since == nil || wait > Self.longestWait {
+            throw .unsupported(
+                name: "wait", value: "\(wait.components.seconds)s",
+                advice: "it requires since, and is at most 5m")
+        }
+        let given = [("since", since != nil), ("path", path != nil), ("removed", isRemoved)]
+            .filter(\.1).map(\.0)
+        if given.count > 1 { throw .contradiction(given[0], given[1], advice: "specify only one") }
+        if since != nil, after != nil {
+            throw .contradiction("since", "after", advice: "continue with since")
+        }
     }
 }

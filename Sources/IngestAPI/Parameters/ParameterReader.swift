@@ -29,6 +29,9 @@ struct ParameterReader {
         try self.init(items, repeatable: repeatable)
     }
 
+    /// Whether a value of the parameter has yet to be taken.
+    func has(_ name: String) -> Bool { items.contains { $0.name == name } }
+
     /// Whether the parameter is given with an empty value.
     func isEmpty(_ name: String) -> Bool { emptyNames.contains(name) }
 

@@ -12,6 +12,8 @@ package struct CatalogEntry: Equatable, Sendable, Codable {
         package var compress: Bool?
         package var metadata: [String: String] = [:]
         package var retention: RetentionDocument?
+        /// How long a pruned version can be restored.
+        package var keepForSeconds: Double?
         /// How long after its last write a draft is committed.
         package var autoCommitSeconds: Double?
         /// How long each new version is locked.
@@ -22,10 +24,25 @@ package struct CatalogEntry: Equatable, Sendable, Codable {
             case isAutomatic = "automatic"
             case shardSize = "shard_size"
             case autoCommitSeconds = "auto_commit_seconds"
+            case keepForSeconds = "keep_for_seconds"
             case lockForSeconds = "lock_for_seconds"
         }
 
         package init() {}
+    }
+
+    /// What the dataset stores, in bytes, as a quota counts them.
+    package struct Usage: Equatable, Sendable, Codable {
+        package var newest = 0
+        /// What only earlier versions need, or what awaits compaction.
+        package var older = 0
+        package var drafts = 0
+        /// What only removed, restorable versions keep.
+        package var removed = 0
+
+        package init() {}
+
+        package var total: Int { newest + older + drafts + removed }
     }
 
     package var name: String
@@ -51,9 +68,11 @@ package struct CatalogEntry: Equatable, Sendable, Codable {
     package var drafts: [String]?
     /// Identifies the dataset across renames. Absent if it is removed, and up to release 0.7.0.
     package var id: Int?
+    /// Present if the request asks for it.
+    package var usage: Usage?
 
     private enum CodingKeys: String, CodingKey {
-        case id, name, owner, created, policy, versions, tags, latest, drafts
+        case id, name, owner, created, policy, versions, tags, latest, drafts, usage
         case ownerName = "owner_name"
         case removedVersions = "removed_versions"
         case lastVersion = "last_version"
@@ -73,9 +92,14 @@ package struct RetentionDocument: Equatable, Sendable, Codable {
     package var keepDaily = 0
     package var keepWeekly = 0
     package var keepMonthly = 0
+    /// Absent if the rule is off.
+    package var keepHourly: Int?
+    package var keepWithinSeconds: Double?
 
     private enum CodingKeys: String, CodingKey {
         case keepLast = "keep_last"
+        case keepWithinSeconds = "keep_within_seconds"
+        case keepHourly = "keep_hourly"
         case keepDaily = "keep_daily"
         case keepWeekly = "keep_weekly"
         case keepMonthly = "keep_monthly"
@@ -86,6 +110,9 @@ package struct RetentionDocument: Equatable, Sendable, Codable {
 
 /// One version of a dataset.
 package struct CatalogVersion: Equatable, Sendable, Codable {
+    /// The reason of a version that a prune deletes because it was removed earlier.
+    package static let purged = "removed-earlier"
+
     package var version: Int
     /// The root with this version's name, owner, time, expiry, redundancy and health.
     package var pin: DatasetDocument
@@ -93,6 +120,8 @@ package struct CatalogVersion: Equatable, Sendable, Codable {
     package var author: String?
     /// The name of that token's owner.
     package var authorName: String?
+    /// The label of that token, until it is revoked.
+    package var authorLabel: String?
     package var message = ""
     package var tags: [String] = []
     package var metadata: [String: String] = [:]
@@ -127,6 +156,7 @@ package struct CatalogVersion: Equatable, Sendable, Codable {
             warning
         case hasProvisionalAttributes = "attributes_provisional"
         case authorName = "author_name"
+        case authorLabel = "author_label"
         case amendedAttributes = "amended_attributes"
         case amendedAt = "amended_at"
         case cidOptions = "cid_options"

@@ -26,8 +26,9 @@ package struct DatasetPut: Sendable {
     /// What is at the path that the source goes to.
     package let target: EditTargetDocument
     private let input: AddInput
-    private let parameters: AddParameters
-    private let upload: SourceUpload
+    let location: DatasetLocation
+    let parameters: AddParameters
+    let upload: SourceUpload
 
     /// Finds the destination and checks what can be checked without reading the source.
     ///
@@ -73,6 +74,7 @@ package struct DatasetPut: Sendable {
         parameters.target?.datasetID = datasetID
         self.target = target
         self.input = input
+        self.location = location
         self.parameters = parameters
         upload = SourceUpload(input, parameters, identity: request + identity, in: context)
     }
@@ -146,9 +148,7 @@ package struct DatasetPut: Sendable {
         // A stream or an archive has no paths to sample before it is read.
         guard input.stream == nil, input.archive == nil else { return true }
         for names in try PutSource.sample(of: input) {
-            var file = DatasetLocation(
-                name: location.name, path: DatasetPath(components: location.path.components))
-            file.path.components += names.dropFirst(location.path.endsInSlash ? 0 : 1)
+            let file = location.of(entryAt: names)
             do {
                 let found = try await context.retrying {
                     try await context.client.editTarget(file, draft: nil)
@@ -159,5 +159,15 @@ package struct DatasetPut: Sendable {
             }
         }
         return false
+    }
+}
+
+extension DatasetLocation {
+    /// Where an entry of a source goes that is put here.
+    ///
+    /// - Parameter names: Begin with the source's own.
+    func of(entryAt names: [[UInt8]]) -> DatasetLocation {
+        let below = names.dropFirst(path.endsInSlash ? 0 : 1)
+        return DatasetLocation(name: name, path: DatasetPath(components: path.components + below))
     }
 }

@@ -73,8 +73,10 @@ final class EntrySource: UploadSource, @unchecked Sendable {
         let writer = filter.newBlocks == nil ? cache.map(HashCacheWriter.init) : nil
         defer { writer?.close(warn: context.notify) }
         report.beginWalk()
-        let log = EntryLog(cache: writer) { [report, onEntry = context.onEntry] in
-            if report.admit() { try onEntry($0) }
+        context.record?.reset()
+        let log = EntryLog(cache: writer) { [report, context] in
+            context.record?.add($0)
+            if report.admit() { try context.onEntry($0) }
         }
         let planner = VersionPlanner(
             try parameters.importOptions(), filter: filter, log: log, workshop: context.workshop)

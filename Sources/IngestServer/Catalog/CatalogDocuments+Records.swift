@@ -32,6 +32,28 @@ extension CatalogEntry {
     }
 }
 
+extension CatalogEntry.Usage {
+    init(of dataset: DatasetID, in view: StateView) async throws {
+        var survey = try await view.read { state in
+            var survey = DatasetUsage(of: dataset, in: state)
+            survey.advance(in: state)
+            return survey
+        }
+        while !survey.isComplete {
+            survey = try await view.read { [previous = survey] state in
+                var survey = previous
+                survey.advance(in: state)
+                return survey
+            }
+        }
+        self.init()
+        newest = survey.byteCounts[.newest] ?? 0
+        older = survey.byteCounts[.older] ?? 0
+        drafts = survey.byteCounts[.drafts] ?? 0
+        removed = survey.byteCounts[.removed] ?? 0
+    }
+}
+
 extension PinsetState {
     /// The drafts that users see; `nil` if there is none.
     func draftNames(of dataset: DatasetID) -> [String]? {
@@ -49,12 +71,17 @@ extension CatalogEntry.Policy {
         metadata = policy.metadata.dictionary
         autoCommitSeconds = policy.autoCommitDelay.map { Double($0) / 1000 }
         lockForSeconds = policy.lockDuration.map { Double($0) / 1000 }
+        keepForSeconds = policy.undoWindow.map { Double($0) / 1000 }
         guard !policy.retention.isEmpty else { return }
         var rules = RetentionDocument()
         rules.keepLast = policy.retention.last
         rules.keepDaily = policy.retention.daily
         rules.keepWeekly = policy.retention.weekly
         rules.keepMonthly = policy.retention.monthly
+        if policy.retention.hourly > 0 { rules.keepHourly = policy.retention.hourly }
+        if policy.retention.within > 0 {
+            rules.keepWithinSeconds = Double(policy.retention.within) / 1000
+        }
         retention = rules
     }
 }
@@ -68,6 +95,9 @@ extension CatalogVersion {
         self.init(version: version.number, pin: pin)
         author = claim.author
         authorName = claim.author.flatMap { state.ownerName(state.ownerID(ofToken: $0)) }
+        authorLabel = claim.author.flatMap(state.token(id:)).flatMap {
+            $0.label.isEmpty ? nil : $0.label
+        }
         message = version.message
         tags = version.tags
         metadata = claim.options.metadata.withoutOwner.dictionary
@@ -90,7 +120,8 @@ extension Retention {
     /// These rules with the counts that a request specifies.
     func overridden(by given: RetentionParameters) -> Retention {
         Retention(
-            last: given.last ?? last, daily: given.daily ?? daily, weekly: given.weekly ?? weekly,
-            monthly: given.monthly ?? monthly)
+            last: given.last ?? last, hourly: given.hourly ?? hourly, daily: given.daily ?? daily,
+            weekly: given.weekly ?? weekly, monthly: given.monthly ?? monthly,
+            within: given.within ?? within)
     }
 }

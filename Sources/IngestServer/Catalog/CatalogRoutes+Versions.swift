@@ -6,14 +6,13 @@ import PeerRuntime
 import Pinset
 import UploadService
 
-/// The routes for the versions of a dataset, their tags and pruning.
+/// The routes for the versions of a dataset and their tags.
 extension CatalogRoutes {
     var versionRoutes: [Route] {
         let (list, tag) = ("/catalog/{name}/versions", "/catalog/{name}/tags/{tag}")
         let one = list + "/{version}"
         return [
-            route(
-                .get, list, Self.readers, accepting: ["removed", "limit", "after"], listVersions),
+            route(.get, list, Self.readers, listVersions),
             route(.post, list, [.ingest], addVersion).honouring(.ifVersion),
             route(.get, one, Self.readers, accepting: [], showVersion),
             route(.delete, one, [.manage], accepting: ["keep-for", "if-version"], removeVersion)
@@ -23,7 +22,7 @@ extension CatalogRoutes {
             route(.delete, tag, [.manage], accepting: [], removeTag),
             route(
                 .post, "/catalog/{name}/prune", Self.readers,
-                accepting: RetentionParameters.names + ["keep-for", "dry-run"], prune),
+                accepting: RetentionParameters.names + ["keep-for", "purge", "dry-run"], prune),
         ]
     }
 
@@ -60,27 +59,6 @@ extension CatalogRoutes {
     }
 
     // MARK: Versions
-
-    private func listVersions(_ call: APICall, _ parameters: CatalogParameters) async throws
-        -> Response
-    {
-        guard let bound = parameters.after.map({ Int($0) }) ?? Int.max else {
-            throw Problem.badCursor(parameters.after ?? "")
-        }
-        let dataset = try await dataset(of: call)
-        let found = try await driver.read {
-            $0.versions(
-                of: dataset.id, removed: parameters.isRemoved, below: bound,
-                limit: parameters.limit + 1)
-        }
-        let page = Array(found.prefix(parameters.limit))
-        var response = try Response.lines(
-            await driver.describeRemovals(of: documents(of: page), in: dataset, for: call.token))
-        if found.count > page.count {
-            response.headers[.nextPage] = page.last?.version.map { "\($0.number)" }
-        }
-        return response
-    }
 
     private func showVersion(_ call: APICall, _: CatalogParameters) async throws -> Response {
         let text = call.secondArgument
@@ -188,41 +166,6 @@ extension CatalogRoutes {
         }
         try await editor.perform(.removeTag(id, tag), changing: [claim], by: call.caller)
         return try .json(await document(of: claim))
-    }
-
-    // MARK: Pruning
-
-    private func prune(_ call: APICall, _ parameters: CatalogParameters) async throws -> Response {
-        let window = try editor.undoWindow(of: call)
-        let dataset = try await dataset(of: call, requiring: parameters.isDryRun ? nil : .remove)
-        let given = parameters.retention
-        let rules = given.isEmpty ? dataset.policy.retention : Retention().overridden(by: given)
-        guard !rules.isEmpty else {
-            throw Problem(
-                .badParameter,
-                "no retention rule applies to '\(dataset.name)'; specify keep-last, keep-daily, "
-                    + "keep-weekly or keep-monthly with a count of at least 1")
-        }
-        let view = try await views.open()
-        let plan = try await view.read {
-            PrunePlan(dataset.id, rules, in: $0, offline: view.offline)
-        }
-        guard !plan.isBlocked else {
-            throw Problem(
-                .conflict,
-                "every version that would remain is unavailable, so nothing was removed; check "
-                    + "ingest-cli health, or remove versions with dataset rm NAME@VERSION")
-        }
-        let end =
-            parameters.isDryRun ? nil : try await editor.end(ofUndoWindow: window, for: call.token)
-        let documents = try await view.assess(plan.verdicts) { verdict, assessor, state in
-            var document = CatalogVersion(verdict.claim, in: state, with: &assessor)
-            document?.kept = verdict.isKept
-            document?.reasons = verdict.reasons.map(\.rawValue)
-            return verdict.isKept ? document : document?.removed(until: end)
-        }
-        if !parameters.isDryRun { try await plan.apply(with: editor, until: end) }
-        return try .lines(documents)
     }
 }
 

@@ -35,9 +35,13 @@ package struct CatalogRoutes: Sendable {
             Route(
                 .get, "/resolve", scopes: Self.readers, freshness: .local, traits: .filtersByToken
             ) { try .json(await resolve($0)) },
-            route(.get, "/catalog", Self.readers, accepting: ["removed", "limit", "after"], list),
-            route(.get, path, Self.readers, accepting: ["own"]) { call, parameters in
-                try await entry(of: dataset(of: call, isOwn: parameters.isOwn))
+            route(
+                .get, "/catalog", Self.readers, accepting: ["removed", "limit", "after", "usage"],
+                list),
+            route(.get, path, Self.readers, accepting: ["own", "usage"]) { call, parameters in
+                try await entry(
+                    of: dataset(of: call, isOwn: parameters.isOwn),
+                    showsUsage: parameters.showsUsage)
             },
             route(.post, path, Self.writers, setPolicy),
             route(.delete, path, [.manage], accepting: ["keep-for", "if-version"], remove)
@@ -134,8 +138,11 @@ package struct CatalogRoutes: Sendable {
             }
         }
         let page = Array(found.prefix(parameters.limit))
-        var response = try Response.lines(
-            await view.assess(page) { CatalogEntry($0, in: $2, with: &$1) })
+        var entries = try await view.assess(page) { CatalogEntry($0, in: $2, with: &$1) }
+        for index in entries.indices where parameters.showsUsage {
+            entries[index].usage = try await CatalogEntry.Usage(of: page[index].id, in: view)
+        }
+        var response = try Response.lines(entries)
         if found.count > page.count {
             response.headers[.nextPage] = page.last.map { DatasetCursor($0).text }
         }
@@ -143,7 +150,7 @@ package struct CatalogRoutes: Sendable {
     }
 
     /// Responds with the present state of a dataset.
-    private func entry(of dataset: Dataset) async throws -> Response {
+    private func entry(of dataset: Dataset, showsUsage: Bool = false) async throws -> Response {
         let view = try await views.open()
         var (entry, newest) = try await view.read { state in
             var assessor = RootAssessor(offline: view.offline)
@@ -154,6 +161,7 @@ package struct CatalogRoutes: Sendable {
         if let pin = entry.latest?.pin {
             entry.latest?.pin = try await views.monitor.addingVerification(to: pin, of: newest)
         }
+        if showsUsage { entry.usage = try await CatalogEntry.Usage(of: dataset.id, in: view) }
         return try .json(entry)
     }
 
@@ -162,7 +170,7 @@ package struct CatalogRoutes: Sendable {
     private func setPolicy(_ call: APICall) async throws -> Response {
         let parameters = try DatasetParameters(parsing: call.query(), now: .now)
         let setsRetention = parameters.removesRetention || !parameters.retention.isEmpty
-        let needsManage = setsRetention || parameters.lockFor != nil
+        let needsManage = setsRetention || parameters.lockFor != nil || parameters.undoWindow != nil
         let dataset = try await dataset(of: call, requiring: needsManage ? .remove : .change)
         var change = DatasetChange()
         change.pin = try await editor.change(from: parameters.update)
@@ -178,6 +186,10 @@ package struct CatalogRoutes: Sendable {
         }
         change.autoCommitDelay = parameters.autoCommitDelay
         change.lockDuration = try await lockDuration(parameters.lockFor)
+        if let window = parameters.undoWindow {
+            try editor.checkUndoWindow(.milliseconds(window), for: call.token)
+            change.undoWindow = window
+        }
         if setsRetention {
             change.retention =
                 parameters.removesRetention

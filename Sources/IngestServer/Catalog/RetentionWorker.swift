@@ -1,3 +1,4 @@
+import IngestAPI
 import Logging
 import Multiformats
 import PeerRuntime
@@ -7,7 +8,7 @@ import Synchronization
 /// Applies the retention rules of the datasets' policies. The first peer that is up does so for
 /// the cluster.
 ///
-/// The rules count periods that have a version, so time alone changes no verdict. The worker
+/// The rules count from the versions' own dates, so time alone changes no verdict. The worker
 /// therefore visits only datasets that have changed.
 final class RetentionWorker: BackgroundWorker {
     private struct Backlog {
@@ -61,9 +62,9 @@ final class RetentionWorker: BackgroundWorker {
     func runOnce() async throws {
         let ids = try await editor.driver.read { takeBacklog(in: $0) }
         defer { monitor.setBacklog(backlog.withLock { $0.datasets.count }) }
-        guard !ids.isEmpty, try await editor.clock.deletionTime() != nil else { return }
+        guard !ids.isEmpty, let now = try await editor.clock.deletionTime() else { return }
         try await ids.forEachDespiteFailures { id in
-            guard try await prune(id)?.dependsOnHealth != true else { return }
+            guard try await prune(id, at: now)?.dependsOnHealth != true else { return }
             backlog.withLock { _ = $0.datasets.remove(id) }
         }
     }
@@ -83,24 +84,27 @@ final class RetentionWorker: BackgroundWorker {
         }
     }
 
-    private func prune(_ id: DatasetID) async throws -> PrunePlan? {
+    private func prune(_ id: DatasetID, at now: LogTime) async throws -> PrunePlan? {
         let offline = try await offlinePeers()
         // The rules may have just been changed through another peer.
         let plan = try await editor.driver.read(.linearizable) { state -> PrunePlan? in
             guard let rules = state.dataset(id)?.policy.retention, !rules.isEmpty else {
                 return nil
             }
-            return PrunePlan(id, rules, in: state, offline: offline)
+            return PrunePlan(id, rules, in: state, offline: offline, at: now)
         }
         guard let plan, !plan.isBlocked, !plan.removed.isEmpty else { return plan }
-        let end = try await editor.end(ofUndoWindow: ClaimEditor.defaultUndoWindow, for: nil)
+        let window = try await editor.driver.read { $0.dataset(id)?.policy.undoDuration }
+        let end = try await editor.end(
+            ofUndoWindow: window ?? ClaimEditor.defaultUndoWindow, for: nil)
         try await plan.apply(with: editor, until: end)
         monitor.recordSuccess(count: plan.removed.count)
         for claim in plan.removed {
             editor.log.notice(
-                "retention removed a version; `ingest-cli dataset restore` can undo this for 24 hours",
+                "retention removed a version; `ingest-cli dataset restore` can undo this for a while",
                 metadata: [
                     "version": "\(claim.reference)", "root": "\(claim.root)",
+                    "until": "\(WallTime(milliseconds: end?.millisecondsSinceEpoch ?? 0))",
                     "owner": "\(claim.owner ?? PinsetState.noOwner)",
                 ])
         }

@@ -7,7 +7,7 @@ import PeerRuntime
 import Pinset
 import UploadService
 
-/// Edits without a body, and commits of drafts (RFC 0025).
+/// Edits without content, and commits of drafts (RFC 0025).
 struct EditRoutes: Sendable {
     let catalog: CatalogRoutes
 
@@ -28,7 +28,7 @@ struct EditRoutes: Sendable {
 
     private func perform(_ kind: EditParameters.Kind, _ call: APICall) async throws -> EditDocument
     {
-        let parameters = try EditParameters(parsing: call.query(), for: kind)
+        let parameters = try await EditParameters(parsing: call.queryAndForm(), for: kind)
         guard !parameters.isDryRun else {
             ClientConnection.current?.allowCancellation()
             return try await apply(parameters, .dryRun, for: call)
@@ -72,19 +72,34 @@ struct EditRoutes: Sendable {
             var destination = try await destination()
             try call.addEntryConditions(to: &destination, taking: paths)
             return try await editor.remove(paths, in: destination, mode).document
-        case .move(let from, let to):
-            let path = try EditPath(to.destination(ofEntryNamed: from.components.last))
+        case .move:
             var destination = try await destination()
-            try call.addEntryConditions(to: &destination, taking: [EditPath(from)], writing: path)
-            return try await editor.move(EditPath(from), to: path, in: destination, mode).document
-        case .copy(let reference, let sourceOwner, let to):
-            let found = try await resolve(reference, owner: sourceOwner, for: call)
-            let source = try await editor.copySource(found, for: call.token)
-            let path = try EditPath(to.destination(ofEntryNamed: source.name))
+            var moves: [PathMove] = []
+            for case .move(let from, let to) in [given.operation] + given.others {
+                let path = try EditPath(to.destination(ofEntryNamed: from.components.last))
+                try call.addEntryConditions(
+                    to: &destination, taking: [EditPath(from)], writing: path)
+                moves.append(PathMove(from: try EditPath(from), to: path))
+            }
+            guard moves.count == 1 else {
+                return try await editor.moveInDraft(moves, in: destination, mode).document
+            }
+            return try await editor.move(moves[0].from, to: moves[0].to, in: destination, mode)
+                .document
+        case .copy:
+            var copies: [(source: CopySource, to: EditPath)] = []
+            for case .copy(let reference, let owner, let to) in [given.operation] + given.others {
+                let found = try await resolve(reference, owner: owner, for: call)
+                let source = try await editor.copySource(found, for: call.token)
+                copies.append((source, try EditPath(to.destination(ofEntryNamed: source.name))))
+            }
             var destination = try await destination(
-                defaultCIDOptions: given.profile == nil ? source.cidOptions : nil)
-            try call.addEntryConditions(to: &destination, writing: path)
-            let outcome = try await editor.copy(source, to: path, in: destination, mode)
+                defaultCIDOptions: given.profile == nil ? copies[0].source.cidOptions : nil)
+            for copy in copies { try call.addEntryConditions(to: &destination, writing: copy.to) }
+            let outcome =
+                try await copies.count == 1
+                ? editor.copy(copies[0].source, to: copies[0].to, in: destination, mode)
+                : editor.copyToDraft(copies, in: destination, mode)
             return try await addingNameWarnings(to: outcome, in: destination, for: call)
         case .commit:
             var destination = try await destination()

@@ -44,9 +44,11 @@ struct ClaimEditor: Sendable {
     }
 
     /// How long a removal can be undone; `nil` if the request deletes immediately.
-    func undoWindow(of call: APICall) throws -> Duration? {
+    ///
+    /// - Parameter own: That of a dataset, for a request that names none.
+    func undoWindow(of call: APICall, default own: Duration? = nil) throws -> Duration? {
         guard let item = try call.query().first(where: { $0.name == KeepFor.name }) else {
-            return configuredUndoWindow
+            return own ?? configuredUndoWindow
         }
         let text = item.value ?? ""
         if text == KeepFor.immediate { return nil }
@@ -67,6 +69,11 @@ struct ClaimEditor: Sendable {
         guard let end = WallTime(milliseconds: now).adding(window) else {
             throw Problem(.badParameter, "keep-for is too long; use a duration such as 30m or 7d")
         }
+        try checkUndoWindow(window, for: token)
+        return LogTime(end)
+    }
+
+    func checkUndoWindow(_ window: Duration, for token: TokenRecord?) throws {
         if let undoLimit, window > undoLimit, let token, !token.isAdmin, token.quotaByteCount != nil
         {
             throw Problem(
@@ -74,7 +81,6 @@ struct ClaimEditor: Sendable {
                 "keep-for exceeds the daemon's api.max-keep-for; use at most "
                     + "\(undoLimit.components.seconds / 3600)h")
         }
-        return LogTime(end)
     }
 
     /// Performs a command that changes these claims or their datasets.

@@ -19,6 +19,16 @@ extension APICall {
     /// For a body that is decoded immediately.
     package func body() async throws -> [UInt8] { try await withBody { $0 } }
 
+    /// The query, followed by the parameters of a URL-encoded body.
+    func queryAndForm() async throws -> [QueryItem] {
+        let type = request.headers[.contentType]?.lowercased() ?? ""
+        guard type.hasPrefix("application/x-www-form-urlencoded") else { return try query() }
+        guard let form = String(validating: try await body(), as: UTF8.self) else {
+            throw Problem(.badParameter, "the form is not UTF-8; percent-encode its values")
+        }
+        return try query() + QueryString.parse(form)
+    }
+
     private func receiveBody() async throws -> [UInt8] {
         context.acceptBody()
         var bytes: [UInt8] = []

@@ -182,7 +182,7 @@ extension PinsetState {
     }
 
     /// The list of a layout's shards, and its index files.
-    private func overhead(ofLayout id: UploadID) -> Int {
+    func overhead(ofLayout id: UploadID) -> Int {
         var byteCount = (manifests[id]?.entries.count ?? 0) * Self.shardReferenceByteCount
         for file in indexes[id].map({ shards(ofUpload: $0.upload) }) ?? [] {
             byteCount.addClamping(file.description.fileByteCount)

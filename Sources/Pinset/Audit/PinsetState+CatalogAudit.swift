@@ -176,8 +176,11 @@ extension DatasetPolicy {
         settings.put(metadata)
         settings.put("auto_commit", autoCommitDelay.map { "\($0)ms" })
         settings.put("lock_for", lockDuration.map { "\($0)ms" })
+        settings.put("keep_for", undoWindow.map { "\($0)ms" })
+        if retention.within > 0 { settings.put("keep_within", "\(retention.within)ms") }
         for (key, count) in [
-            ("keep_last", retention.last), ("keep_daily", retention.daily),
+            ("keep_last", retention.last), ("keep_hourly", retention.hourly),
+            ("keep_daily", retention.daily),
             ("keep_weekly", retention.weekly), ("keep_monthly", retention.monthly),
         ] where count > 0 {
             settings.put(key, count)

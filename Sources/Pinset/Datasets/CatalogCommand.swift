@@ -74,13 +74,15 @@ package enum CatalogCommand: Equatable, Sendable {
         case .requiring(_, let inner): max(10, inner.requiredVersion)
         case .adaptRedundancy: 10
         case .writeDraft(let commit, _) where !commit.keyed.isEmpty: KeyedRequest.requiredVersion
-        case .sealLastShard(let seal): max(4, seal.sequel.completion?.command.requiredVersion ?? 4)
+        case .sealLastShard(let seal): seal.requiredVersion
         case .claimRoot(_, let options, _) where options.needsVersion10: 10
         case .claimVersion(_, let options, _, _) where options.needsVersion10: 10
         case .openAndReserve(_, let options, _) where options.needsVersion10: 10
         case .updateClaims(_, let change, _) where change.isAutomatic: 10
         case .changeDataset(_, let change) where change.pin.isAutomatic: 10
         case .changeDataset(_, let change) where change.keepsRedundancy: 10
+        case .changeDataset(_, let change) where change.retention?.needsVersion10 == true: 10
+        case .changeDataset(_, let change) where change.undoWindow != nil: 10
         case .claimRoot(_, let options, _), .openAndReserve(_, let options, _):
             max(options.compresses ? 4 : 3, options.request?.requiredVersion ?? 3)
         case .keepingNamesUnique(let inner): max(9, inner.requiredVersion)

@@ -68,6 +68,8 @@ package struct DatasetPolicy: Equatable, Sendable {
     /// Without the owner entry.
     package var metadata = PinMetadata()
     package var retention = Retention()
+    /// The milliseconds for which a pruned version can be restored. Needs cluster version 10.
+    package var undoWindow: Int?
     /// The milliseconds without a write after which the draft of S3 is committed.
     package var autoCommitDelay: Int?
     /// `nil` is off, except that the first version gets the daemon's default. Needs cluster version 4.
@@ -76,6 +78,8 @@ package struct DatasetPolicy: Equatable, Sendable {
     package var lockDuration: Int?
 
     package init() {}
+
+    package var undoDuration: Duration? { undoWindow.map { .milliseconds($0) } }
 
     /// The redundancy with the allocations; `nil` before the first write.
     var allocationPolicy: AllocationPolicy? {
@@ -91,6 +95,8 @@ package struct DatasetChange: Equatable, Sendable {
     package var shardLimitByteCount: Int?
     /// Replaces all rules.
     package var retention: Retention?
+    /// See `DatasetPolicy`. 0 returns to the default. Removed versions keep their windows.
+    package var undoWindow: Int?
     /// See `DatasetPolicy`. 0 turns it off.
     package var autoCommitDelay: Int?
     /// Compaction converts the existing shards. Needs cluster version 4.

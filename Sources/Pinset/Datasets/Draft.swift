@@ -89,10 +89,10 @@ package struct DraftPosition: Hashable, Sendable {
     }
 }
 
-/// A request with an idempotency key whose blocks are in the upload of its batch. The state
-/// remembers it as a committed upload without shards (RFC 0031).
+/// A request with an idempotency key whose blocks are in the upload of its batch or edit. The
+/// state remembers it as a committed upload without shards (RFC 0031).
 package struct KeyedRequest: Equatable, Sendable {
-    /// The first cluster version whose writes can list such requests.
+    /// The first cluster version with such requests, and with edits that use a spare upload.
     package static let requiredVersion = 10
 
     /// Derived from the key.

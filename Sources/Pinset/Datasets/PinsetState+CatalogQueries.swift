@@ -121,6 +121,12 @@ extension PinsetState {
         return keys.elements { $0.number >= number }.prefix(limit).compactMap { claim($0.id) }
     }
 
+    /// The oldest live versions above a number, oldest first.
+    package func versions(of id: DatasetID, after number: Int, limit: Int) -> [Claim] {
+        let newer = catalog.liveVersions[id]?.prefix { $0.number > number } ?? []
+        return newer.reversed().prefix(limit).compactMap { claim($0.id) }
+    }
+
     package func version(
         _ selector: VersionSelector, of id: DatasetID, in scope: VersionScope = .pinned
     ) -> Claim? {

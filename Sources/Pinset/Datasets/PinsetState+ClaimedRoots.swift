@@ -78,6 +78,10 @@ extension PinsetState {
         updateRoot(commit.root, to: record, verified: options?.reusesShards == true ? nil : id)
         if !record.uploads.contains(added.upload) { _ = releaseManifest(added.upload) }
         guard let options else { return }
+        if let keyed = commit.keyedUpload {
+            self.record(KeyedRequest(upload: keyed, root: commit.root), writtenWith: options)
+            uploads[keyed]?.result = result
+        }
         removeCommittedWrites(of: options, result: result)
         if let dataset = claim.version?.dataset {
             noteWrite(to: dataset, storedWith: options.policy)
@@ -88,6 +92,7 @@ extension PinsetState {
     func planCommit(
         _ id: UploadID, _ commit: UploadCommit
     ) throws(Refusal) -> (root: RootRecord, claim: PlannedClaim) {
+        if let keyed = commit.keyedUpload, isTaken(keyed) { throw .uploadExists(keyed) }
         let root = try rootRecord(id, commit)
         let options = try openRecord(id).options
         var plan = try planClaim(on: commit.root, options, intent: commit.intent)

@@ -34,6 +34,7 @@ extension PinsetState {
         if let limit = change.shardLimitByteCount { dataset.policy.shardLimitByteCount = limit }
         if let compresses = change.compresses { dataset.policy.compresses = compresses }
         if let retention = change.retention { dataset.policy.retention = retention }
+        if let window = change.undoWindow { dataset.policy.undoWindow = window > 0 ? window : nil }
         if let delay = change.autoCommitDelay {
             dataset.policy.autoCommitDelay = delay > 0 ? delay : nil
         }

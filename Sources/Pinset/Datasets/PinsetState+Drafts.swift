@@ -233,9 +233,9 @@ extension PinsetState {
         guard !keyed.contains(where: { isTaken($0.upload) }) else { throw .catalog(.draftChanged) }
     }
 
-    private mutating func record(_ request: KeyedRequest, writtenWith batch: UploadOptions) {
+    mutating func record(_ request: KeyedRequest, writtenWith batch: UploadOptions) {
         var options = batch
-        options.sources = []
+        (options.base, options.sources) = (nil, [])
         options.expectedByteCount = nil
         // The record of a batch is forgotten much earlier than that of a client's upload.
         options.request?.isBatch = false

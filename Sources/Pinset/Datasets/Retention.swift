@@ -3,14 +3,23 @@ import Multiformats
 /// How many versions of a dataset to keep. A count of 0 turns a rule off.
 package struct Retention: Equatable, Sendable {
     package var last = 0
-    /// Keep the newest version of this many days, weeks or months that have one. Periods are in
-    /// UTC, and weeks begin on Monday.
+    /// Keep the newest version of this many hours, days, weeks or months that have one. Periods are
+    /// in UTC, and weeks begin on Monday.
+    package var hourly = 0
     package var daily = 0
     package var weekly = 0
     package var monthly = 0
+    /// Keep the versions of this many milliseconds before the newest one. A feed that has stopped
+    /// thus keeps its last versions.
+    package var within = 0
 
-    package init(last: Int = 0, daily: Int = 0, weekly: Int = 0, monthly: Int = 0) {
+    package init(
+        last: Int = 0, hourly: Int = 0, daily: Int = 0, weekly: Int = 0, monthly: Int = 0,
+        within: Int = 0
+    ) {
         self.last = last
+        self.hourly = hourly
+        self.within = within
         self.daily = daily
         self.weekly = weekly
         self.monthly = monthly
@@ -18,17 +27,19 @@ package struct Retention: Equatable, Sendable {
 
     /// Without a rule, every version is kept.
     package var isEmpty: Bool { self == Retention() }
+
+    var needsVersion10: Bool { hourly > 0 || within > 0 }
 }
 
 /// Why retention keeps a version. The raw values appear in the API.
 package enum RetentionReason: String, CaseIterable, Sendable {
-    case last, daily, weekly, monthly, tagged, locked
+    case last, within, hourly, daily, weekly, monthly, tagged, locked
     case newestPermanent = "newest-permanent"
     /// No version is permanent, and this one expires last.
     case lastToExpire = "last-to-expire"
     case newestWithFiles = "newest-with-files"
     case newestAvailable = "newest-available"
-    /// A rule by day, week or month might keep it, if its date or the next version's is wrong.
+    /// A rule by time might keep it, if its date or the next version's is wrong.
     case dateInDoubt = "date-in-doubt"
     /// See `Claim.wasShared`.
     case shared
@@ -42,6 +53,11 @@ package struct RetentionVerdict: Equatable, Sendable {
     /// Empty if the version is to be removed.
     package var reasons: [RetentionReason]
 
+    package init(claim: Claim, reasons: [RetentionReason]) {
+        self.claim = claim
+        self.reasons = reasons
+    }
+
     package var isKept: Bool { !reasons.isEmpty }
 }
 
@@ -51,8 +67,10 @@ extension PinsetState {
     /// - Parameters:
     ///   - retention: Must have a rule.
     ///   - offline: Peers whose files cannot be read; by default `downPeers`.
+    ///   - now: Keeps a version that is dated in the future from making the others look old.
     package func retentionVerdicts(
-        for id: DatasetID, _ retention: Retention, offline: Set<PeerID>? = nil
+        for id: DatasetID, _ retention: Retention, offline: Set<PeerID>? = nil,
+        at now: LogTime? = nil
     ) -> [RetentionVerdict] {
         precondition(!retention.isEmpty, "without a rule there is nothing to decide")
         let versions = versions(of: id)
@@ -75,6 +93,10 @@ extension PinsetState {
                 }
                 followsDoubt = isInDoubt
             }
+        }
+        for (index, reason) in recentVersions(among: versions, within: retention.within, at: now)
+        where !reasons[index].contains(reason) {
+            reasons[index].append(reason)
         }
         // A failed producer leaves an empty file, and an unmounted source an empty directory.
         let hasContent = versions.contains(where: hasBytes) ? hasBytes : hasFiles
@@ -99,6 +121,20 @@ extension PinsetState {
             for index in add where reasons[index].isEmpty { reasons[index] = [.sameAdd] }
         }
         return zip(versions, reasons).map(RetentionVerdict.init)
+    }
+
+    /// The positions of the versions that the rule `within` keeps, each with the reason.
+    private func recentVersions(among versions: [Claim], within duration: Int, at now: LogTime?)
+        -> [(Int, RetentionReason)]
+    {
+        guard duration > 0 else { return [] }
+        let newest = versions.first { $0.originalDate == nil }?.retentionTime ?? .zero
+        let end = min(newest, now ?? logTime).millisecondsSinceEpoch
+        let start = end - min(end, UInt64(duration))
+        return versions.enumerated().compactMap { index, claim in
+            if claim.originalDate != nil { return (index, .dateInDoubt) }
+            return claim.retentionTime.millisecondsSinceEpoch >= start ? (index, .within) : nil
+        }
     }
 
     private func hasFiles(_ claim: Claim) -> Bool {
@@ -129,6 +165,7 @@ extension Retention {
     fileprivate var rules: [(RetentionReason, count: Int, period: ((LogTime) -> Int)?)] {
         [
             (.last, last, nil),
+            (.hourly, hourly, { Int($0.millisecondsSinceEpoch / 3_600_000) }),
             (.daily, daily, { $0.day }),
             // Day 0 was a Thursday.
             (.weekly, weekly, { ($0.day + 3) / 7 }),

@@ -154,6 +154,7 @@ extension DatasetPolicy: WireValue {
         fields.put("shardLimit", optional: shardLimitByteCount)
         fields.put("metadata", metadata)
         fields.put("retention", retention)
+        fields.put("keepFor", optional: undoWindow)
         fields.put("lockFor", optional: lockDuration)
         fields.put("autoCommit", optional: autoCommitDelay)
         fields.put("compresses", optional: compresses)
@@ -167,6 +168,7 @@ extension DatasetPolicy: WireValue {
         shardLimitByteCount = try fields.takeSerial("shardLimit")
         metadata = try fields.take("metadata")
         retention = try fields.take("retention")
+        undoWindow = try fields.takeSerial("keepFor")
         lockDuration = try fields.takeSerial("lockFor")
         autoCommitDelay = try fields.takeSerial("autoCommit")
         compresses = try fields.takeOptional("compresses")
@@ -180,6 +182,7 @@ extension DatasetChange: WireValue {
         fields.put("pin", pin)
         fields.put("shardLimit", optional: shardLimitByteCount)
         fields.put("retention", optional: retention)
+        fields.put("keepFor", optional: undoWindow)
         fields.put("lockFor", optional: lockDuration)
         fields.put("autoCommit", optional: autoCommitDelay)
         fields.put("compresses", optional: compresses)
@@ -193,6 +196,7 @@ extension DatasetChange: WireValue {
         keepsRedundancy = try fields.takeOptional("keepsRedundancy") ?? false
         shardLimitByteCount = try fields.takeSerial("shardLimit")
         retention = try fields.takeOptional("retention")
+        undoWindow = try fields.takeSerial("keepFor")
         lockDuration = try fields.takeSerial("lockFor")
         autoCommitDelay = try fields.takeSerial("autoCommit")
         compresses = try fields.takeOptional("compresses")
@@ -201,14 +205,17 @@ extension DatasetChange: WireValue {
 }
 
 extension Retention: WireValue {
-    var wire: CBOR { [last, daily, weekly, monthly].wire }
+    var wire: CBOR {
+        ([last, daily, weekly, monthly] + (needsVersion10 ? [hourly, within] : [])).wire
+    }
 
     init(wire: CBOR) throws(WireError) {
         let counts = try [Int](wire: wire)
-        guard counts.count == 4, counts.allSatisfy({ $0 >= 0 }) else {
+        guard [4, 6].contains(counts.count), counts.allSatisfy({ $0 >= 0 }) else {
             throw .badValue(what: "retention")
         }
         self.init(last: counts[0], daily: counts[1], weekly: counts[2], monthly: counts[3])
+        if counts.count == 6 { (hourly, within) = (counts[4], counts[5]) }
     }
 }
 

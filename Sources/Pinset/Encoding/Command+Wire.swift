@@ -510,6 +510,7 @@ extension UploadCommit {
         fields.put("files", optional: fileCount)
         fields.put("composition", optional: composition)
         fields.put("attributes", optional: attributes)
+        fields.put("keyed", optional: keyedUpload)
     }
 
     fileprivate init(from fields: inout FieldReader) throws(WireError) {
@@ -522,5 +523,6 @@ extension UploadCommit {
         fileCount = try fields.takeOptional("files")
         composition = try fields.takeOptional("composition")
         attributes = try fields.takeOptional("attributes")
+        keyedUpload = try fields.takeOptional("keyed")
     }
 }

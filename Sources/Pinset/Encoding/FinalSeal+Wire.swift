@@ -43,6 +43,7 @@ extension FinalSeal.Completion: WireValue {
             .array([1.wire, commit.wire, position?.wire ?? .null])
         case .index(let id, let layout, let count):
             .array([2.wire, id.wire, layout.wire, count.wire])
+        case .commit(let root): .array([3.wire, root.wire])
         }
     }
 
@@ -51,6 +52,7 @@ extension FinalSeal.Completion: WireValue {
         switch try values.take() as Int {
         case 1: self = try .write(values.take(), after: values.takeNullable())
         case 2: self = try .index(values.take(), layout: values.take(), shardCount: values.take())
+        case 3: self = try .commit(values.take())
         case let number: throw .unknownTag(what: "completion", tag: UInt64(number.magnitude))
         }
         try values.finish()

@@ -102,7 +102,11 @@ extension PinsetState {
         // The small writes of a draft are merged soon, and are scanned until then.
         let isLarge = Self.isTooLargeToScan(
             shardCount: manifest.sealedCount, blockCount: Int(clamping: manifest.blockCount))
-        if manifest.stacks.contains(.pinned) || manifest.stacks.contains(.draft) && isLarge {
+        // The index of a merged layer finds the blocks of the small ones that older versions keep.
+        let isCovered = !isLarge && shard(ofUpload: id, number: 0)?.uses.count ?? 0 > 1
+        if manifest.stacks.contains(.pinned) && !isCovered
+            || manifest.stacks.contains(.draft) && isLarge
+        {
             return unindexedLayouts.insert(id)
         }
         guard let root, let pin = roots[root],
@@ -112,6 +116,18 @@ extension PinsetState {
             shardCount: layout.shardCount, blockCount: layout.blockCount, policy: pin.options.policy
         )
         if isNeeded || isCoded { unindexedLayouts.insert(id) }
+    }
+
+    /// Must follow each change to the number of layers that list a shard.
+    mutating func updateIndexNeed(ofUsersOf cid: CID) {
+        let uses = uses(of: cid)
+        guard uses.count <= 2 else { return }
+        for use in uses {
+            guard let manifest = manifests[use.upload], manifest.entries.count == 1,
+                manifest.stacks.contains(.pinned)
+            else { continue }
+            updateIndexNeed(of: use.upload, root: manifest.root)
+        }
     }
 
     private mutating func setIndex(_ index: IndexRecord?, of layout: UploadID) {

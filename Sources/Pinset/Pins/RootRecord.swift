@@ -77,6 +77,8 @@ package struct UploadCommit: Equatable, Sendable {
     package var composition: Composition?
     /// `nil` before cluster version 4.
     package var attributes: AttributeChange?
+    /// The ID of a `KeyedRequest` that gets the result of this commit.
+    package var keyedUpload: UploadID?
 
     package init(root: CID, clusterDAG: CID, shardCount: Int, contentByteCount: Int) {
         self.root = root

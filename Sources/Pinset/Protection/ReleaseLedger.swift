@@ -135,6 +135,7 @@ extension CatalogCommand {
     fileprivate var isExemptFromGuard: Bool {
         switch self {
         case .keepingNamesUnique(let command), .requiring(_, let command): command.isExemptFromGuard
+        case .sealLastShard(let seal): seal.sequel.completion?.command.isExemptFromGuard == true
         // These discard the writes of drafts.
         case .discardDraft, .removeDataset, .importing, .takeIn: true
         // These give a version other attributes.

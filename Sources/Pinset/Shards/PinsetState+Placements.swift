@@ -7,6 +7,7 @@ struct ShardSample {
     let count: Int
     let payloadByteCount: Int
     let storedByteCount: Int
+    let fileByteCount: Int
     let compressedCount: Int
 
     init(_ shard: ShardRecord, for tally: PlacementGroup.Tally? = nil) {
@@ -14,6 +15,7 @@ struct ShardSample {
         count = tally?.count ?? 1
         payloadByteCount = tally?.payloadByteCount ?? shard.description.payloadByteCount
         storedByteCount = tally?.storedByteCount ?? shard.description.storedByteCount
+        fileByteCount = tally?.fileByteCount ?? shard.description.fileByteCount
         compressedCount = tally?.compressedCount ?? (shard.description.isCompressed ? 1 : 0)
     }
 }

@@ -71,6 +71,7 @@ extension PinsetState {
         if let shard { manifests[use.upload]?.count(shard, times: 1) }
         dirty.entries.append(use)
         updateRedundancy(of: cid)
+        updateIndexNeed(ofUsersOf: cid)
     }
 
     /// Changes the owner and the policy of a manifest.
@@ -188,6 +189,7 @@ extension PinsetState {
         manifests[use.upload]?.count(shard.description, times: -1)
         if shard.uses.isEmpty { return deleteShard(shard) }
         updateRedundancy(of: cid)
+        updateIndexNeed(ofUsersOf: cid)
         return nil
     }
 

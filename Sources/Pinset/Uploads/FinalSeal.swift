@@ -15,12 +15,15 @@ package struct FinalSeal: Equatable, Sendable {
     package enum Completion: Equatable, Sendable {
         case write(DraftCommit, after: DraftPosition?)
         case index(UploadID, layout: UploadID, shardCount: Int)
+        /// Of an edit. Needs cluster version 10.
+        case commit(RootCommit)
 
         package var command: Command {
             switch self {
             case .write(let commit, let position): .catalog(.writeDraft(commit, after: position))
             case .index(let id, let layout, let count):
                 .attachIndex(id, layout: layout, shardCount: count, descriptor: [])
+            case .commit(let root): .commitUpload(root.upload, root.commit)
             }
         }
     }
@@ -67,6 +70,12 @@ package struct FinalSeal: Equatable, Sendable {
     package var command: Command {
         sequel == Sequel() ? plainCommand : .catalog(.sealLastShard(self))
     }
+
+    var requiredVersion: Int {
+        if case .commit = sequel.completion { return KeyedRequest.requiredVersion }
+        if sequel.options?.base != nil { return KeyedRequest.requiredVersion }
+        return max(4, sequel.completion?.command.requiredVersion ?? 4)
+    }
 }
 
 extension PinsetState {
@@ -99,6 +108,7 @@ extension PinsetState {
         case .index(let id, let layout, let count):
             _ = try attachIndex(
                 IndexRecord(upload: id, descriptor: []), to: layout, shardCount: count)
+        case .commit(let root): try commitAll([root])
         }
     }
 }

@@ -3,7 +3,7 @@ import ShardPlanner
 
 /// An upload that is opened in advance, with a reservation for the next write of its coordinator.
 ///
-/// It has a policy, but no owner, dataset or source. The write gives it those with its `FinalSeal`.
+/// It has a policy, but no owner, dataset, base or source. The write gives it those with its `FinalSeal`.
 package struct SpareUpload: Equatable, Sendable {
     package var id: UploadID
     /// To reserve on each holder.
@@ -24,8 +24,10 @@ extension UploadOptions {
         mayUseSpare && spare.isSpare && policy == spare.policy && coordinator == spare.coordinator
     }
 
+    /// A spare upload does not hold the base, so only an edit can have one: it can start over.
     package var mayUseSpare: Bool {
-        purpose == .content && base == nil && shardLimitByteCount != nil
+        purpose == .content && shardLimitByteCount != nil
+            && (base == nil || request?.isEdit == true)
     }
 }
 
@@ -74,6 +76,7 @@ extension PinsetState {
         guard options.mayAdopt(spare.options), options.shardLimitByteCount ?? 0 >= 1 else {
             throw .wrongPurpose(of: spare.id)
         }
+        if let base = options.base, !canBeBase(base) { throw .baseUnavailable(base) }
         try checkSources(options.sources)
         try checkRequest(of: options)
     }
@@ -82,7 +85,9 @@ extension PinsetState {
         var owned = options
         owned.owner = options.owner.map(currentOwner)
         let sourceLayers = options.sources.flatMap(layers(of:))
+        let baseLayers = options.base.flatMap { stacks[$0]?.layers } ?? []
         uploads[id]?.options = owned
+        uploads[id]?.stackedBaseLayers = baseLayers
         uploads[id]?.sourceLayers = sourceLayers
         dirty.uploads.append(id)
     }

@@ -159,10 +159,11 @@ struct RecoveryReport {
     static func retentionLines(_ suspended: SuspendedDeletions) -> [String] {
         suspended.retention.map { dataset in
             let rules = dataset.policy.retention
-            let flags = [
-                ("last", rules.last), ("daily", rules.daily), ("weekly", rules.weekly),
-                ("monthly", rules.monthly),
+            var flags = [
+                ("last", rules.last), ("hourly", rules.hourly), ("daily", rules.daily),
+                ("weekly", rules.weekly), ("monthly", rules.monthly),
             ].filter { $0.1 > 0 }.map { " --keep-\($0.0) \($0.1)" }
+            if rules.within > 0 { flags.append(" --keep-within \(rules.within / 1000)s") }
             let owner = dataset.owner.map { " --owner \(TerminalText.escaped($0))" } ?? ""
             return
                 "suspended retention\(quoted(dataset.name)): it would remove versions; to resume "

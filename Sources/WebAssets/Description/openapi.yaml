@@ -974,6 +974,7 @@ paths:
       parameters:
         - *owner
         - {name: removed, in: query, description: 'List the datasets that have restorable versions or no live one', schema: {type: boolean, default: false}}
+        - &usage {name: usage, in: query, description: 'Include what each dataset stores', schema: {type: boolean, default: false}}
         - &catalogLimit {name: limit, in: query, description: 'Page size', schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - &catalogAfter {name: after, in: query, description: 'Pagination cursor from the X-Next-After response header', schema: {type: string}}
       responses:
@@ -993,6 +994,7 @@ paths:
       security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
       parameters:
         - {name: own, in: query, description: 'Consider only the dataset of the caller', schema: {type: boolean, default: false}}
+        - *usage
       responses:
         "200": &catalogEntry
           description: The dataset.
@@ -1018,9 +1020,12 @@ paths:
         - {name: shard-size, in: query, description: 'For later versions; 0 stores a single shard', schema: {type: [integer, string], minimum: 0}}
         - {name: unset, in: query, description: 'Options to clear: user-allocations or meta-KEY', schema: {type: array, items: {type: string}}}
         - &keepLast {name: keep-last, in: query, description: 'Keep this many of the newest versions', schema: {type: integer, minimum: 0}}
+        - &keepWithin {name: keep-within, in: query, description: 'Keep all versions of this time before the newest one, such as 12h, or 0', schema: {type: string}}
+        - &keepHourly {name: keep-hourly, in: query, description: 'Keep the newest version of this many hours that have one', schema: {type: integer, minimum: 0}}
         - &keepDaily {name: keep-daily, in: query, description: 'Keep the newest version of this many days that have one', schema: {type: integer, minimum: 0}}
         - &keepWeekly {name: keep-weekly, in: query, description: 'Likewise for weeks', schema: {type: integer, minimum: 0}}
         - &keepMonthly {name: keep-monthly, in: query, description: 'Likewise for months', schema: {type: integer, minimum: 0}}
+        - {name: keep-for, in: query, description: 'How long a pruned version can be restored, such as 1h, or default. Requires manage', schema: {type: string}}
         - {name: lock-for, in: query, description: 'Lock each new version for this long, such as 30d, or off. Requires manage', schema: {type: string}}
         - {name: auto-commit, in: query, description: 'Commit the S3 draft after this long without a write and at the latest after six such periods, such as 10m (at least 1s), or off', schema: {type: string}}
         - {name: retention, in: query, description: 'Remove all retention rules', schema: {enum: ['off']}}
@@ -1096,16 +1101,19 @@ paths:
       operationId: pruneDataset
       summary: Remove the versions that retention rules do not keep.
       description: >-
-        Without keep-last, keep-daily, keep-weekly or keep-monthly, the rules of the policy apply. Every line has `kept`
+        Without a rule, those of the policy apply, and without keep-for its undo window. Every line has `kept`
         and `reasons`. The request fails with 409 if every version that the rules keep is unavailable. Only a dry run is
         possible without the manage scope.
       security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
       parameters:
         - *keepLast
+        - *keepWithin
+        - *keepHourly
         - *keepDaily
         - *keepWeekly
         - *keepMonthly
         - *keepFor
+        - {name: purge, in: query, description: 'With keep-for=none, also delete the versions that were removed earlier. It needs no rule', schema: {type: boolean, default: false}}
         - {name: dry-run, in: query, schema: {type: boolean, default: false}}
       responses: {"200": *catalogVersions, 4XX: *failure, 5XX: *unable}
   /catalog/{name}/versions:
@@ -1117,6 +1125,9 @@ paths:
       security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
       parameters:
         - {name: removed, in: query, description: 'List the restorable versions instead of the live ones', schema: {type: boolean, default: false}}
+        - {name: path, in: query, description: 'List only the versions that differ from the previous one at this path. A page can then be empty', schema: {type: string}}
+        - {name: since, in: query, description: 'List the versions above this number, oldest first. Repeat the request with the last number', schema: {type: integer, minimum: 0}}
+        - {name: wait, in: query, description: 'With since, wait up to this long for a version, such as 25s. At most 5m', schema: {type: string}}
         - *catalogLimit
         - *catalogAfter
       responses: {"200": *catalogVersions, 4XX: *failure, 5XX: *unable}
@@ -1268,6 +1279,7 @@ paths:
       tags: [edits]
       operationId: removePaths
       summary: Remove files or directories from a dataset.
+      description: Further parameters can follow in a URL-encoded body of up to 1 MiB, with up to 10,000 paths in all.
       security: [{token: [ingest]}]
       parameters:
         - {name: path, in: query, required: true, schema: {type: array, items: {type: string}}}
@@ -1287,6 +1299,9 @@ paths:
       tags: [edits]
       operationId: movePath
       summary: Move a file or directory within a dataset.
+      description: >-
+        With a draft, from and to can be repeated, also in a URL-encoded body of up to 1 MiB. Up to 10,000 moves then
+        take effect together. None may affect a path of another.
       security: [{token: [ingest]}]
       parameters:
         - {name: from, in: query, required: true, schema: {type: string}}
@@ -1303,7 +1318,7 @@ paths:
       tags: [edits]
       operationId: copyPath
       summary: Copy a file or directory from any version or CID that the caller may read.
-      description: Without an owner, the destination is the dataset of the caller, which is created if necessary.
+      description: Without an owner, the destination is the dataset of the caller, which is created if necessary. From and to can be repeated as for a move.
       security: [{token: [ingest]}]
       parameters:
         - {name: from, in: query, required: true, description: 'CID, NAME, NAME@7 or NAME@TAG, with an optional /path', schema: {type: string}}
@@ -2720,10 +2735,12 @@ components:
             compress: {type: boolean}
             auto_commit_seconds: {type: number}
             lock_for_seconds: {type: number}
-            retention: {type: object, required: [keep_last, keep_daily, keep_weekly, keep_monthly]}
+            keep_for_seconds: {type: number}
+            retention: {type: object, required: [keep_last, keep_daily, keep_weekly, keep_monthly], description: It can also have keep_hourly and keep_within_seconds.}
         versions: {type: integer, description: The number of live versions.}
         id: {type: integer, description: Identifies the dataset across renames. Absent if it is removed.}
         last_version: {type: integer, description: The highest number that a version has had.}
+        usage: {type: object, required: [newest, older, drafts, removed], additionalProperties: {type: integer}, description: 'With usage=true, the bytes that it stores, as a quota counts them.'}
         draft_bytes: {type: integer, description: 'The size of the files in its drafts, multipart uploads and imports.'}
         skipped_versions: {type: array, items: {type: array, items: {type: integer}}, description: 'Lower numbers that no version has had, as pairs of inclusive bounds.'}
         tags: {type: object, additionalProperties: {type: integer}, description: The version of each tag.}
@@ -2741,6 +2758,7 @@ components:
         attributes: {type: string, description: A digest of the attributes and change times of its files. Absent if it has none.}
         amended_attributes: {type: string, description: The digest after edits that changed only attributes.}
         amended_at: {type: string, description: The time of the last such edit.}
+        author_label: {type: string, description: The label of the author's token.}
         author_name: {type: string, description: The name of the owner of the author's token.}
         attributes_provisional: {type: boolean, description: Present while mirror may replace the attributes with those of the original.}
         removed_until: {type: string, description: The end of the undo window of a removed version.}
@@ -2750,7 +2768,7 @@ components:
         original_date: {type: string, description: Present while the date of the version is in doubt. It is the date before any correction of the clock.}
         kept: {type: boolean}
         warning: {type: string, description: 'After a tag or a lock, if the version lacks S3 attributes that were changed after it.'}
-        reasons: {type: array, items: {enum: [last, daily, weekly, monthly, tagged, locked, newest-permanent, last-to-expire, newest-with-files, date-in-doubt, newest-available, shared, same-add]}}
+        reasons: {type: array, items: {enum: [last, within, hourly, daily, weekly, monthly, tagged, locked, newest-permanent, last-to-expire, newest-with-files, date-in-doubt, newest-available, shared, same-add, removed-earlier]}}
     Resolution:
       type: object
       required: [root, path]

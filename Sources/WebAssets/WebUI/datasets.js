@@ -11,6 +11,9 @@ const PAGE_SIZE = 100;
 /** Each result of a search costs a request. */
 const RESULT_LIMIT = 25;
 
+const storedBytes = ({ usage }) => Object.values(usage).reduce((sum, part) => sum + part);
+const storedParts = ({ usage }) => ["newest", "older", "drafts", "removed"].map((part) => `${part}: ${bytes(usage[part])}`).join(", ");
+
 const { size, files, redundancy, health, date } = pinColumns((entry) => entry.latest?.pin);
 const COLUMNS = {
   name: {
@@ -26,7 +29,13 @@ const COLUMNS = {
     title: "Versions", isNumber: true, isOptional: true,
     compare: by((entry) => entry.versions), content: (entry) => number(entry.versions),
   },
-  size, files, redundancy, health, date: { ...date, title: "Updated" },
+  size,
+  stored: {
+    title: "Stored", help: "What all versions and drafts store, without redundancy", isNumber: true, isOptional: true,
+    compare: by(storedBytes),
+    content: (entry) => make("span", { title: storedParts(entry) }, bytes(storedBytes(entry))),
+  },
+  files, redundancy, health, date: { ...date, title: "Updated" },
 };
 
 export function showDatasets(peers) {
@@ -34,7 +43,7 @@ export function showDatasets(peers) {
   if (element("dataset-query").value !== view.find) element("dataset-query").value = view.find;
   const text = view.find.trim();
   const catalog = use(`catalog ${view.removed} ${view.after}`,
-    (signal) => (text ? search(text, signal) : getPage("/catalog", { limit: PAGE_SIZE, after: view.after, removed: view.removed && true }, { signal })),
+    (signal) => (text ? search(text, signal) : getPage("/catalog", { limit: PAGE_SIZE, after: view.after, removed: view.removed && true, usage: true }, { signal })),
     { query: text, isLive: !text });
   const pins = (label) => link(address({ page: "pins", find: text }), label);
   renderLoaded("datasets", catalog, ({ items, next, isPartial }) => [
@@ -63,7 +72,7 @@ async function search(text, signal) {
   const versions = [...exact.items, ...roots.sort(COLUMNS.name.compare)].filter((pin) => pin.version && !isDotSegment(pin.name));
   const found = [...new Map(versions.map((pin) => [address(datasetFields(pin)), datasetFields(pin)])).values()];
   const items = await Promise.all(found.slice(0, RESULT_LIMIT)
-    .map(({ dataset, owner }) => get(catalogPath(dataset), { owner }, { signal })));
+    .map(({ dataset, owner }) => get(catalogPath(dataset), { owner, usage: true }, { signal })));
   return { items, isPartial: truncated || found.length > RESULT_LIMIT };
 }
 

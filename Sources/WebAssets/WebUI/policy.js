@@ -14,6 +14,7 @@ export function showPolicy({ entry: { policy, latest } }, peers) {
       "Shard size": policy.shard_size == null ? DEFAULT : policy.shard_size === 0 ? "a single shard" : bytes(policy.shard_size),
       "Compression": policy.compress == null ? DEFAULT : policy.compress ? "on" : "off",
       "Retention": retention(policy.retention),
+      "Undo window of a prune": policy.keep_for_seconds && duration(policy.keep_for_seconds),
       "Lock on new versions": policy.lock_for_seconds ? duration(policy.lock_for_seconds) : "off",
       "Automatic commit": policy.auto_commit_seconds ? `after ${duration(policy.auto_commit_seconds)} without a write` : "off",
       "CID options": latest?.cid_options && make("code", {}, latest.cid_options),
@@ -26,8 +27,9 @@ export function showPolicy({ entry: { policy, latest } }, peers) {
 
 function retention(rules) {
   if (!rules) return "keep all versions";
-  const kept = ["last", "daily", "weekly", "monthly"].filter((rule) => rules[`keep_${rule}`] > 0)
+  const kept = ["last", "hourly", "daily", "weekly", "monthly"].filter((rule) => rules[`keep_${rule}`] > 0)
     .map((rule) => (rule === "last" ? `the last ${number(rules.keep_last)}` : `${number(rules[`keep_${rule}`])} ${rule}`));
+  if (rules.keep_within_seconds) kept.push(`the last ${duration(rules.keep_within_seconds)}`);
   return `keep ${kept.join(", ")} and all tagged versions`;
 }
 

@@ -9,7 +9,7 @@ extension DatasetCommand {
             commandName: "ls", abstract: "List datasets by name.",
             discussion: """
                 LATEST is the number of the newest version. UPDATED, SIZE, REDUNDANCY and HEALTH \
-                describe that version.
+                describe that version. STORED, OLDER and REMOVED are the figures of `du`.
 
                 Examples:
                   ingest-cli dataset ls
@@ -26,7 +26,8 @@ extension DatasetCommand {
 
         func run() async throws {
             try await service.withClient { client in
-                let entries = try await client.catalog(owner: owner, removed: removed)
+                let entries = try await client.catalog(
+                    owner: owner, removed: removed, withUsage: true)
                 if service.isJSON {
                     for entry in entries { try Console.shared.printLine(JSONBody.encode(entry)) }
                 } else if !entries.isEmpty {
@@ -38,12 +39,13 @@ extension DatasetCommand {
         static func table(_ entries: [CatalogEntry]) -> TextTable {
             var table = TextTable([
                 "NAME", "OWNER", "VERSIONS", "LATEST", "UPDATED", "SIZE", "REDUNDANCY", "HEALTH",
-                "DRAFTS",
+                "DRAFTS", "STORED", "OLDER", "REMOVED",
             ])
-            table.rightAligned = [2, 3, 5, 8]
+            table.rightAligned = [2, 3, 5, 8, 9, 10, 11]
             table.terminalLayout = TerminalLayout(
-                columns: ["NAME", "OWNER", "LATEST", "SIZE", "HEALTH", "DRAFTS"],
-                extras: ["UPDATED", "VERSIONS", "REDUNDANCY"], elastic: ["NAME", "OWNER"])
+                columns: ["NAME", "OWNER", "LATEST", "SIZE", "STORED", "HEALTH", "DRAFTS"],
+                extras: ["UPDATED", "VERSIONS", "REDUNDANCY", "OLDER", "REMOVED"],
+                elastic: ["NAME", "OWNER"])
             for entry in entries {
                 let pin = entry.latest?.pin
                 let cells: [String?] = [
@@ -52,7 +54,9 @@ extension DatasetCommand {
                     pin?.redundancy.description, pin?.health,
                     entry.draftBytes.map { ByteCountText.text($0) },
                 ]
-                table.add(cells.map { $0 ?? "-" })
+                let stored = [entry.usage?.total, entry.usage?.older, entry.usage?.removed]
+                table.add(
+                    (cells + stored.map { $0.map { ByteCountText.text($0) } }).map { $0 ?? "-" })
             }
             return table
         }
@@ -110,7 +114,8 @@ extension DatasetCommand {
                 ("compression", policy.compress.map { $0 ? "on" : "off" } ?? ""),
                 ("stored", entry.latest?.pin.compressionText ?? ""),
                 ("retention", retention.isEmpty ? "all versions" : retention),
-                ("lock for", policy.lockForSeconds.map(Self.lockText) ?? ""),
+                ("keep for", policy.keepForSeconds.map(FlagValue.text(ofSeconds:)) ?? ""),
+                ("lock for", policy.lockForSeconds.map(FlagValue.text(ofSeconds:)) ?? ""),
                 (
                     "auto-commit",
                     policy.autoCommitSeconds.map { "after \(Int($0)) s without a write" } ?? ""
@@ -119,17 +124,13 @@ extension DatasetCommand {
             try fields.print()
         }
 
-        private static func lockText(seconds: Double) -> String {
-            Int(seconds) % 86_400 == 0 ? "\(Int(seconds) / 86_400)d" : "\(Int(seconds))s"
-        }
-
         private func print(_ version: CatalogVersion) throws {
             if service.isJSON { return try Console.shared.printLine(JSONBody.encode(version)) }
             let pin = version.pin
             var fields = FieldList(rows: [], metadata: version.metadata)
             fields.rows += [
                 ("version", version.reference), ("cid", pin.root),
-                ("owner", pin.ownerName ?? pin.owner ?? ""), ("author", version.author ?? ""),
+                ("owner", pin.ownerName ?? pin.owner ?? ""), ("author", version.authorText ?? ""),
                 ("created", "\(pin.created)"), ("expires", pin.expireAt?.description ?? ""),
                 ("message", TerminalText.escaped(version.message)),
                 ("tags", version.tags.joined(separator: ", ")),

@@ -51,6 +51,13 @@ struct DatasetCommand: AsyncParsableCommand {
 
         @Option(
             help: ArgumentHelp(
+                "How long a pruned version can be restored and holds its space, e.g. 1h; default "
+                    + "for 24h. Requires manage.",
+                valueName: "duration"))
+        var keepFor: String?
+
+        @Option(
+            help: ArgumentHelp(
                 "Commit the S3 draft after this long without a write, e.g. 10m, and under steady "
                     + "writes within six such periods; off to stop.",
                 valueName: "duration"))
@@ -66,7 +73,7 @@ struct DatasetCommand: AsyncParsableCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func validate() throws {
-            if noRetention, let rule = retention.rules.first {
+            if noRetention, let rule = retention.queryItems.first {
                 throw ValidationError("--no-retention and --\(rule.name) cannot be combined.")
             }
             guard try !changes().isEmpty else {
@@ -88,7 +95,7 @@ struct DatasetCommand: AsyncParsableCommand {
             }
             let own = [QueryItem](nonEmpty: [
                 "shard-size": shardByteCount?.description, "retention": noRetention ? "off" : nil,
-                "auto-commit": autoCommit, "lock-for": lockFor,
+                "auto-commit": autoCommit, "lock-for": lockFor, "keep-for": keepFor,
             ])
             return try policy.queryItems() + retention.queryItems + compression.queryItems + own
         }

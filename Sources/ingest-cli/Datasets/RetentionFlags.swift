@@ -8,6 +8,17 @@ struct RetentionFlags: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
+            "Keep all versions of this time before the newest one, e.g. 12h.", valueName: "duration"
+        ))
+    var keepWithin: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Keep the newest version of this many hours that have one.", valueName: "count"))
+    var keepHourly: Int?
+
+    @Option(
+        help: ArgumentHelp(
             "Keep the newest version of this many days (UTC) that have one.", valueName: "count"))
     var keepDaily: Int?
 
@@ -22,29 +33,30 @@ struct RetentionFlags: ParsableArguments {
     var keepMonthly: Int?
 
     func validate() throws {
-        if let rule = rules.first(where: { $0.count < 0 }) {
+        if let rule = queryItems.first(where: { $0.value?.hasPrefix("-") == true }) {
             throw ValidationError("--\(rule.name) cannot be negative; 0 turns the rule off")
         }
     }
 
-    /// The rules that were specified, by the name of their flag and parameter.
-    var rules: [(name: String, count: Int)] {
+    /// The rules that were specified. A parameter has the name of its flag.
+    var queryItems: [QueryItem] {
         [
-            ("keep-last", keepLast), ("keep-daily", keepDaily), ("keep-weekly", keepWeekly),
-            ("keep-monthly", keepMonthly),
-        ].compactMap { name, count in count.map { (name, $0) } }
+            ("keep-last", keepLast?.description), ("keep-within", keepWithin),
+            ("keep-hourly", keepHourly?.description), ("keep-daily", keepDaily?.description),
+            ("keep-weekly", keepWeekly?.description), ("keep-monthly", keepMonthly?.description),
+        ].compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
     }
-
-    var queryItems: [QueryItem] { rules.map { QueryItem(name: $0.name, value: "\($0.count)") } }
 }
 
 extension RetentionDocument {
     /// Such as `last 3, daily 7`; empty without a rule.
     var text: String {
-        [
-            ("last", keepLast), ("daily", keepDaily), ("weekly", keepWeekly),
-            ("monthly", keepMonthly),
+        let counts = [
+            ("last", keepLast), ("hourly", keepHourly ?? 0), ("daily", keepDaily),
+            ("weekly", keepWeekly), ("monthly", keepMonthly),
         ]
-        .filter { $0.1 > 0 }.map { "\($0.0) \($0.1)" }.joined(separator: ", ")
+        let within = keepWithinSeconds.map { ["within \(FlagValue.text(ofSeconds: $0))"] } ?? []
+        return (counts.filter { $0.1 > 0 }.map { "\($0.0) \($0.1)" } + within)
+            .joined(separator: ", ")
     }
 }

@@ -11,7 +11,7 @@ struct DraftWriteFlags: ParsableArguments {
     @Option(
         name: .customLong("draft-id"),
         help: ArgumentHelp(
-            "Fail unless the draft still has this ID, which --json prints as draft_id.",
+            "Fail unless the draft still has this ID, which --enc json prints as draft_id.",
             valueName: "id"))
     var identity: Int?
 

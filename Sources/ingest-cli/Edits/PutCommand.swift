@@ -23,12 +23,16 @@ struct PutCommand: AsyncParsableCommand {
             as by `add`. Rerun an interrupted command to resume it. With --draft, -Q prints the CID \
             of the source.
 
+            With --remove-source, a file is always at the source, in the dataset, or in both. A file \
+            whose path has other content in the dataset is named and stays, and the exit code is 3.
+
             Examples:
               ingest-cli put cover.jpg photos/2025/
               ingest-cli put -m 'Add 2026' ./new photos/2026
               ingest-cli put --draft import part-3.parquet events/2026/
               tar -c logs | ingest-cli put - backups/logs.tar
               ingest-cli put --stdin-from-command backups/db.sql -- pg_dump db
+              ingest-cli put --min-age 2m --remove-source incoming scope/raw
               ingest-cli put --format zip scans.zip photos/scans
             """)
 
@@ -48,6 +52,7 @@ struct PutCommand: AsyncParsableCommand {
     var quiet = false
 
     @OptionGroup var sourceFlags: SourceFlags
+    @OptionGroup var feed: FeedFlags
     @OptionGroup var transferFlags: TransferFlags
 
     @Flag(help: "Send and store everything, even if the dataset already has it.")
@@ -74,6 +79,7 @@ struct PutCommand: AsyncParsableCommand {
         try edit.validate(draft: draft)
         try draftFlags.validate(draft: draft)
         try sourceFlags.validate(sources, service)
+        try feed.validate(sourceFlags, draft: draft)
         if sourceFlags.archive != nil, sources.count > 1, !sourceFlags.stdinFromCommand {
             throw ValidationError(
                 "put one archive at a time; use --draft to commit several together")
@@ -85,7 +91,7 @@ struct PutCommand: AsyncParsableCommand {
 
     func run() async throws {
         let argument = sourceFlags.stdinFromCommand ? paths.first : paths.last
-        guard let destination = argument.flatMap({ String(validating: $0.bytes, as: UTF8.self) })
+        guard var destination = argument.flatMap({ String(validating: $0.bytes, as: UTF8.self) })
         else {
             throw CommandOutcome(
                 .local,
@@ -99,14 +105,29 @@ struct PutCommand: AsyncParsableCommand {
         }
         defer { inputs[0].stream?.terminateCommand() }
         inputs[0].readsLargeFilesSerially = transferFlags.streams == 1
+        let identity = try sourceFlags.identity(of: inputs[0], ignoring: rules, isWrapped: false)
+        var isPartial = false
+        let settled = try await feed.select(from: inputs[0], isDryRun: edit.dryRun) {
+            Console.notify("skipped \($0)")
+            isPartial = true
+        }
+        // Several sources keep their names, even if only one of them has settled.
+        if settled != nil, sources.count > 1, !destination.hasSuffix("/") { destination += "/" }
         try await service.withClient { client in
-            let put = try await DatasetPut(
-                inputs[0], to: destination, draft: draft, options: try options(),
-                defaultProfile: ImportFlags.defaultProfile,
-                identity: try sourceFlags.identity(
-                    of: inputs[0], ignoring: rules, isWrapped: false),
-                in: try makeContext(client))
-            let omissions = try await edit.dryRun ? preview(put, client) : upload(put, client)
+            let context = try makeContext(client)
+            func prepare(_ input: AddInput) async throws -> DatasetPut {
+                try await DatasetPut(
+                    input, to: destination, draft: draft, options: try options(),
+                    defaultProfile: ImportFlags.defaultProfile, identity: identity, in: context)
+            }
+            if let settled {
+                let isComplete = try await put(settled, context, preparing: prepare)
+                if isPartial || !isComplete { throw CommandOutcome(.partial, nil) }
+                return
+            }
+            let put = try await prepare(inputs[0])
+            let omissions =
+                try await edit.dryRun ? preview(put, client) : upload(put, client).omissions
             if !edit.dryRun { SourceFlags.warnIfEmpty(inputs[0]) }
             if SourceFlags.report(omissions) { throw CommandOutcome(.partial, nil) }
         }
@@ -116,6 +137,7 @@ struct PutCommand: AsyncParsableCommand {
         let own = [QueryItem](nonEmpty: [
             "format": sourceFlags.uploadFormat, "message": edit.message,
             "if-version": edit.ifVersion?.description,
+            "if-absent": feed.refusesReplacement ? "true" : nil,
             "replace": sourceFlags.replace ? "true" : nil,
             "temporary": draftFlags.temporary ? "true" : nil,
             "draft-id": draftFlags.identity?.description,
@@ -132,13 +154,14 @@ struct PutCommand: AsyncParsableCommand {
         var context = try transferFlags.makeContext(
             client, ProgressBar(isWanted: transferFlags.progress))
         if noBase { context.base = .disabled }
-        context.rehashes = rehash
+        // A file is deleted only if this run has read it.
+        context.rehashes = rehash || feed.removeSource
+        if feed.removeSource { context.record = EntryRecord() }
         context.onEntry = style.printEntry
         return context
     }
 
-    private func upload(_ put: DatasetPut, _ client: ServiceClient) async throws -> [WalkOmissions]
-    {
+    func upload(_ put: DatasetPut, _ client: ServiceClient) async throws -> SourceUpload.Outcome {
         let start = ContinuousClock.now
         let (outcome, result) = try await put.run()
         if !outcome.root.path.isEmpty { try style.printEntry(outcome.root) }
@@ -152,11 +175,10 @@ struct PutCommand: AsyncParsableCommand {
             }
         }
         if !put.target.exists { EditFlags.showCreation(by: result) }
-        return outcome.omissions
+        return outcome
     }
 
-    private func preview(_ put: DatasetPut, _ client: ServiceClient) async throws -> [WalkOmissions]
-    {
+    func preview(_ put: DatasetPut, _ client: ServiceClient) async throws -> [WalkOmissions] {
         let (plan, omissions) = try await put.preview()
         let place = plan.dataset + ([".", "/"].contains(plan.path) ? "" : "/\(plan.path)")
         let verb = plan.action == .merge ? "merge into" : plan.action.rawValue

@@ -2,12 +2,18 @@ import ArgumentParser
 
 /// The undo window of a removal.
 struct RemovalFlags: ParsableArguments {
-    @Option(help: "How long to keep the shards, so that a restore is possible, e.g. 30m or 7d.")
-    var keepFor = "24h"
+    @Option(
+        help: ArgumentHelp(
+            "How long to keep the shards, so that a restore is possible, e.g. 30m or 7d. Default: "
+                + "24h."))
+    var keepFor: String?
 
-    @Flag(help: "Delete the shards immediately. With rm, this also ends an earlier undo window.")
+    @Flag(help: "Delete the shards immediately. This also ends earlier undo windows.")
     var now = false
 
     /// `nil` deletes immediately.
-    var undoWindow: String? { now ? nil : keepFor }
+    var undoWindow: String? { undoWindow(default: nil) }
+
+    /// - Parameter own: That of a dataset.
+    func undoWindow(default own: String?) -> String? { now ? nil : keepFor ?? own ?? "24h" }
 }

@@ -8,7 +8,7 @@ struct PruneLine: Encodable {
     }
 
     /// The reasons that the `--keep-` options give. The others are safeguards.
-    private static let rules: Set = ["last", "daily", "weekly", "monthly"]
+    private static let rules: Set = ["last", "within", "hourly", "daily", "weekly", "monthly"]
 
     private static let explanations = [
         "newest-permanent": "the newest version that does not expire",
@@ -51,6 +51,8 @@ struct PruneLine: Encodable {
         var words = ["version \(version)"]
         switch action {
         case .skipped: words.append("it was also added under another name or token")
+        case _ where reasons == [CatalogVersion.purged]:
+            words.append("removed earlier, and permanently by --now")
         case .wouldRemove: words.append("no rule keeps it")
         case .removed: break
         case .kept:

@@ -54,6 +54,13 @@ final class SimulatedWriter: Adapter {
         try await request(.seal)
     }
 
+    func sealAndCommit(_ content: CommitMachine.Content) async throws {
+        world.unacknowledgedRoots.insert(content.root)
+        try await closeShard { .closeLastShardOfEdit($0, content) }
+        try await request(.seal)
+        try await request(.commit(content))
+    }
+
     func request(_ request: CommitMachine.Event) async throws {
         var event = world.mistake?.alter(request) ?? request
         repeat {

@@ -42,6 +42,15 @@ final class SimulatedDrafts: Adapter {
         }
     }
 
+    /// Like `SparePool`.
+    func adapt(_ given: CommitMachine.Plan) -> CommitMachine.Plan {
+        let plan = spares.adapt(
+            given, successor: world.makeUploadID(), in: peer.state, at: .milliseconds(world.now))
+        if let successor = plan.successor { daemon.liveUploads.insert(successor.id) }
+        if plan.isSpare { world.count(.usedSpare) }
+        return plan
+    }
+
     /// - Returns: `false` if the request's condition does not hold.
     func write(_ request: EditRequest) async throws -> Bool {
         var isRejected = false
@@ -152,11 +161,7 @@ final class SimulatedDrafts: Adapter {
         var options = given
         options.request?.isBatch = true
         (options.sources, options.expectedByteCount) = (absorbed.map(\.upload), blocks.byteCount)
-        let plan = spares.adapt(
-            CommitMachine.Plan(upload: world.makeUploadID(), options: options),
-            successor: world.makeUploadID(), in: peer.state, at: .milliseconds(world.now))
-        if let successor = plan.successor { daemon.liveUploads.insert(successor.id) }
-        if plan.isSpare { world.count(.usedSpare) }
+        let plan = adapt(CommitMachine.Plan(upload: world.makeUploadID(), options: options))
         let layer = SimulatedWriter(plan, in: daemon)
         writer = layer
         world.edits.requests[layer.upload] = entries.map(\.request)

@@ -159,29 +159,42 @@ final class SimulatedEdits: Adapter {
             of: base.applying(request?.changes ?? dataset.changes(of: Array(writes))))
         let new = [payload == nil ? request?.change.file : nil, dag.node].compactMap { $0 }
         let kept = dag.blocks.filter(base.values.contains).byteCount
+        let isSmall =
+            basis.options.sources.isEmpty && basis.options.request?.conflictCount == 0
+            && peer.state.clusterVersion >= KeyedRequest.requiredVersion
+        let onlyAdds = isSmall && request?.change.file != nil && kept == base.values.byteCount
         let isStack =
             basis.mayStack
             && (!basis.needsStrengthening || world.mistake == .editSkipsStrengthening)
             && basis.options.base.map {
                 peer.state.sharesLayers(of: $0, with: basis.options, keptByteCount: kept)
+                    || onlyAdds && peer.state.mayListLayers(of: $0, with: basis.options)
             } == true
-        var plan = CommitMachine.Plan(upload: world.makeUploadID(), options: basis.options)
+        var options = basis.options
+        if isSmall, isStack { options.expectedByteCount = new.byteCount }
+        var plan = CommitMachine.Plan(upload: world.makeUploadID(), options: options)
         plan.intent = basis.intent
+        if isSmall, isStack { plan = daemon.drafts.adapt(plan) }
         world.edits.requests[plan.upload] = request.map { [$0] }
         let writer = SimulatedWriter(plan, in: daemon)
         try await writer.abortingOnFailure {
             try await writer.request(.open)
             for block in new { try await writer.append(block) }
             let others = dag.blocks.filter { !new.contains($0) }
-            let borrowed = try await seal(
-                writer, taking: isStack ? [] : others, besides: isStack ? [] : new.dropLast(),
-                copyingShardsUpTo: 0)
+            let sealsWithCommit = isSmall && isStack && writer.machine.shards.isEmpty
+            var borrowed = 0
+            if !sealsWithCommit {
+                borrowed = try await seal(
+                    writer, taking: isStack ? [] : others, besides: isStack ? [] : new.dropLast(),
+                    copyingShardsUpTo: 0)
+            }
             var content = CommitMachine.Content(
                 root: dag.root, contentByteCount: dag.blocks.byteCount,
                 storedByteCount: writer.storedByteCount)
             content.reusedByteCount = isStack ? others.byteCount : borrowed
             content.composition = Composition(
                 sharesLayers: isStack, absorbed: payload.map { [$0] } ?? [])
+            if sealsWithCommit { return try await writer.sealAndCommit(content) }
             try await writer.request(.commit(content))
         }
         if basis.needsStrengthening { world.count(.strengthenedEdit) }

@@ -12,7 +12,7 @@ import Testing
         for _ in 0..<2000 {
             sizes.append(1 << Int.random(in: 0...largestExponent, using: &random))
             total += sizes[sizes.count - 1]
-            while let group = MergeMachine.group(ofSizes: sizes) {
+            while let group = MergeMachine.groups(ofSizes: sizes).last {
                 let merged = sizes[group].reduce(0, +)
                 sizes.replaceSubrange(group, with: [merged])
                 written += merged
@@ -24,8 +24,8 @@ import Testing
     }
 
     @Test func smallVersionsNeverRewriteALargeBase() {
-        #expect(MergeMachine.group(ofSizes: [20_000, 5, 5, 5]) == nil)
-        #expect(MergeMachine.group(ofSizes: [20_000, 5, 5, 5, 5]) == 1..<5)
+        #expect(MergeMachine.groups(ofSizes: [20_000, 5, 5, 5]).isEmpty)
+        #expect(MergeMachine.groups(ofSizes: [20_000, 5, 5, 5, 5]) == [1..<5])
     }
 
     @Test func aDeletedVersionFreesWhatItsNeighborsLack() throws {

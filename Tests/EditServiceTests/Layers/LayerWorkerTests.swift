@@ -19,7 +19,7 @@ import Testing
                 roots.append(try await dataset.add(Self.files + name, storing: name))
             }
             let (newest, before) = (roots[3], try await dataset.layout(of: roots[3]))
-            try await dataset.run(Self.merger(on: host)) {
+            try await dataset.run(Self.merger(on: host, interval: .milliseconds(5))) {
                 $0.root(newest)?.layout.layers.count == 2
             }
             #expect(try await dataset.layout(of: newest).clusterDAG == before.clusterDAG)
@@ -35,7 +35,7 @@ import Testing
             try await dataset.lose("a", of: first)
             for name in ["x", "y"] { try await dataset.add("abcd" + name, storing: "bcd" + name) }
             let newest = try await dataset.add("abcdz", storing: "abz")
-            try await dataset.run(Self.merger(on: host)) {
+            try await dataset.run(Self.merger(on: host, interval: .seconds(3600))) {
                 $0.root(newest)?.layout.layers.count == 1
             }
             #expect(try await dataset.read(newest) == "abcdz")
@@ -99,8 +99,8 @@ import Testing
         }
     }
 
-    private static func merger(on host: StandalonePeer) -> LayerMerger {
-        LayerMerger(host.peer.commits, reader: host.reader, interval: .seconds(3600))
+    private static func merger(on host: StandalonePeer, interval: Duration) -> LayerMerger {
+        LayerMerger(host.peer.commits, reader: host.reader, interval: interval)
     }
 
     private static func remover(on host: StandalonePeer) -> LostShardRemover {

@@ -9,6 +9,7 @@ from catalog import mark
 from cli.checks_client_edits import the_examples_on_editing_run
 from cli.checks_client_versions import the_examples_on_versions_and_downloads_run
 from daemon import expect
+from datasets.checks_feeds import the_examples_of_the_guide_to_feeds_run
 from documentation import checks_guides, checks_readme
 from imports.checks_sources import the_import_examples_of_the_guide_run
 from manual import examples
@@ -19,8 +20,8 @@ from uploads.checks_unpacking import the_examples_for_archives_and_live_director
 ADMIN, TEAM = 'the-token-of-the-admin', 'the-token-of-the-team'
 # The names that the guides use, in place of the installation page's pattern.
 DATASETS = (
-    'album archive backups checkpoints copy events evidence lab/* logs my?photos notes photos pictures share survey '
-    'tables trees weather').split()
+    'album archive backups checkpoints copy events evidence lab/* logs my?photos notes photos pictures scope share '
+    'survey tables trees weather').split()
 
 
 def team_scopes():
@@ -73,4 +74,4 @@ CHECKS = [for_a_team(check) for check in (
     checks_guides.the_daily_questions_are_answered, checks_guides.only_the_last_checkpoints_are_kept,
     checks_guides.a_version_is_written_as_a_tape_archive_and_read_back,
     checks_guides.a_version_is_copied_to_another_bucket, checks_s3.the_aws_cli_and_boto3_sync_sign_and_presign,
-    checks_s3.pyarrow_pandas_and_zarr_write_and_read_directories)]
+    checks_s3.pyarrow_pandas_and_zarr_write_and_read_directories, the_examples_of_the_guide_to_feeds_run)]

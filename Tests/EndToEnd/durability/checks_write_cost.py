@@ -24,8 +24,8 @@ SERIES_SECONDS = 1.5
 # Each peer copies its audit entries and other facts at most this often, however many writes there are.
 FACT_SECONDS = 5
 # (commands, syncs on all three peers), without those of etcd and of checkpoints.
-REPLICA_BUDGETS = {'upload': (4, 11), 'edit': (4, 7), 'keyed': (1, 6), 'put': (1, 6), 'part': (1, 10)}
-CODED_BUDGETS = {'upload': (6, 18), 'edit': (6, 10), 'keyed': (1, 6), 'put': (1, 6), 'part': (1, 13)}
+REPLICA_BUDGETS = {'upload': (4, 11), 'edit': (1, 7), 'keyed edit': (1, 7), 'keyed': (1, 6), 'put': (1, 6), 'part': (1, 10)}
+CODED_BUDGETS = {'upload': (6, 18), 'edit': (1, 7), 'keyed edit': (1, 7), 'keyed': (1, 6), 'put': (1, 6), 'part': (1, 13)}
 # For three servers of four disks and 8+4. Each file that a holder stores has one signed receipt.
 REFERENCE_BUDGETS = {
     'put': {'commands': 1, 'syncs': 20, 'files': 25, 'directories': 0, 'spools': 0, 'requests': 4, 'receipts': 5},
@@ -137,11 +137,16 @@ def expect_budgets(bench, redundancy, budgets):
             expect_newest_version(peer)
         s3.request('PUT', 'bucket')
         upload = s3.begin_upload('bucket/parts', {})
-        put(api, {'first': b'first'}, name='edited', target='/')
+        for name in 'edited', 'keyed':
+            put(api, {'first': name.encode()}, name=name, target='/')
         writes = {
             'upload': lambda number: cluster.add(dataset(f'upload {number}', 3 * MIB), shard_size=8 * MIB),
             'edit': lambda number: put(
                 api, {f'{number}': random_bytes(f'edit {number}', 16_000)}, name='edited', target='/'
+            ),
+            'keyed edit': lambda number: put(
+                API(api.host, api.port, [('Idempotency-Key', f'edit-{number}')]),
+                {f'{number}': random_bytes(f'keyed edit {number}', 16_000)}, name='keyed', target='/'
             ),
             'keyed': lambda number: put(
                 API(api.host, api.port, [('Idempotency-Key', number)]),

@@ -113,6 +113,21 @@ struct FinalSealTests {
         }
     }
 
+    @Test func theCommitOfAVersionNeedsVersion10() throws {
+        var cluster = DatasetCluster(peers: "ab", version: 9)
+        let id = try cluster.openBatch()
+        var commit = UploadCommit(
+            root: Names.cid("root"), clusterDAG: Names.cid("dag"), shardCount: 1,
+            contentByteCount: 1)
+        commit.keyedUpload = Self.keyed.upload
+        let completion = FinalSeal.Completion.commit(RootCommit(upload: id, commit: commit))
+        let seal = try cluster.finalSeal("a", of: id, .init(completion: completion))
+        #expect(try Command(decoding: seal.encoded) == seal)
+        #expect(throws: Refusal.badArgument("the command requires cluster version 10")) {
+            try cluster.run(seal)
+        }
+    }
+
     @Test func aSmallCodedWriteNeedsNoIndex() throws {
         var cluster = DatasetCluster(peers: "abc")
         let id = try cluster.openBatch("2+1")

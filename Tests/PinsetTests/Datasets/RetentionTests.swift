@@ -35,6 +35,19 @@ struct RetentionTests {
             ])
     }
 
+    @Test mutating func recentVersionsAreCountedFromTheNewestOne() throws {
+        try add(on: ["2024-03-04T09", "2024-03-04T10", "2024-03-04T11", "2024-03-04T11"])
+        #expect(
+            try reasons(Retention(hourly: 3, within: 3_600_000)) == [
+                [.hourly], [.hourly, .within], [.within], [.hourly, .within],
+            ])
+    }
+
+    @Test(arguments: [Retention(last: 2), Retention(hourly: 24, monthly: 1, within: 5000)])
+    func rulesSurviveTheirEncoding(_ retention: Retention) throws {
+        #expect(try Retention(wire: retention.wire) == retention)
+    }
+
     @Test mutating func taggedPermanentAndNonEmptyVersionsSurviveAnyRule() throws {
         for root in ["tagged", "old", "permanent"] { cluster.add(root, as: "set") }
         cluster.run(.addTag(try cluster.claim("set@1").id, "paper"))

@@ -16,6 +16,7 @@ struct PolicyAuditTests {
                 "shardLimitByteCount": ("shard-size=4194304", "shard_size"),
                 "metadata": ("meta-a=b", "metadata"),
                 "retention": ("keep-last=3", "keep_last"),
+                "undoWindow": ("keep-for=1h", "keep_for"),
                 "autoCommitDelay": ("auto-commit=1h", "auto_commit"),
                 "compresses": ("compress=false", "compress"),
                 "lockDuration": ("lock-for=1h", "lock_for"),
