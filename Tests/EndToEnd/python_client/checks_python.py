@@ -23,7 +23,7 @@ ENGINES = (*LIBRARIES, 'dask==2027.1.0', 'duckdb==2.0.1', 'polars==2.2.0')
 HUGGING_FACE = (*BASIC, 'datasets==5.2.0', 'pandas==3.1.2', 'pyarrow==27.0.0')
 MODEL = (*BASIC, 'hypothesis==6.179.0')
 OLDEST = ('aiohttp==3.10.0', 'fsspec==2025.3.0', 'pytest==9.2.0')
-OWN_TESTS = ('test_reading.py', 'test_writing.py', 'test_transactions.py', 'test_faults.py')
+OWN_TESTS = ('test_reading.py', 'test_writing.py', 'test_transactions.py', 'test_batches.py', 'test_faults.py')
 SAFETY_TESTS = ('test_paths.py', 'test_exit.py', 'test_imports.py')
 MIB = 1 << 20
 

@@ -17,7 +17,7 @@ from .entries import Entry, describe, require_file, require_readable
 from .names import quote
 from .reading import Reader
 from .selection import Pair, Paths, Pattern, Selector, cycle_error, find, outermost, require_depth, texts
-from .tasks import Job, blocking, each
+from .tasks import blocking, each, iterate
 
 # The path of a directory, and its subdirectories and files.
 Level = tuple[str, Any, Any]
@@ -205,13 +205,7 @@ class BrowsingFileSystem(AsyncFileSystem):
 
     def walk(self, path: str, *args: Any, **kwargs: Any) -> Iterator[Level]:
         """The blocking form of `_walk`."""
-        levels = self._walk(path, *args, **kwargs)
-
-        async def step() -> Level | None:
-            return await anext(levels, None)
-
-        while level := Job(step(), self.loop).result():
-            yield level
+        return iterate(self._walk(path, *args, **kwargs), self.loop)
 
     # Reading
 

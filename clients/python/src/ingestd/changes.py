@@ -6,25 +6,29 @@ from collections.abc import Awaitable, Callable, Iterator
 
 from fsspec.callbacks import Callback
 
-from . import uploads
+from . import batch, uploads
 from .connection import Connection, Query, Request
 from .drafts import Draft, report_warning
 from .entries import Entry, Location
 from .errors import UnavailableError
 from .names import basename, is_utf8, join, quote, require_utf8
 from .reading import Reader, RemoteFile
-from .sources import Symlink
+from .sources import Memory, Symlink
 from .tasks import each
 from .uploads import Files
 
-# One atomic write. It receives the parameters that select a draft, if any.
-Step = Callable[[Query], Awaitable[None]]
+# One atomic write.
+Step = Callable[[], Awaitable[None]]
 
 # Gives the callback of one file for the duration of its upload.
 Progress = contextlib.AbstractContextManager[Callback]
 
-# Servers and proxies limit the length of a URL.
-_QUERY_BYTES = 4000
+# The parameters of one removal, move or copy.
+Edit = dict[str, str]
+
+# Within the limits of a request's body.
+_LIST_BYTES = 512 << 10
+_LIST_EDITS = 2000
 
 
 class Change:
@@ -36,6 +40,8 @@ class Change:
         self.is_in_transaction = transaction is not None
         self._uses_draft = self.is_in_transaction
         self._steps: list[Step] = []
+        # By operation, and for a copy by the owner of the source.
+        self._edits: dict[tuple[str, str | None], list[Edit]] = {}
         self._created: list[Location] = []
 
     @property
@@ -65,8 +71,8 @@ class Change:
 
     def remove(self, locations: list[Location]) -> None:
         """Removes files and whole directories."""
-        for paths in _batches([require_utf8(location.path) for location in locations]):
-            self._edit('remove', {'path': paths})
+        for location in locations:
+            self._edit('remove', {'path': require_utf8(location.path)})
 
     def move(self, source: Location, target: Location) -> None:
         """Moves a file or a whole directory."""
@@ -75,7 +81,7 @@ class Change:
     async def copy(self, reader: Reader, source: Entry, target: Location) -> None:
         """Copies a file, a link or a whole directory. What no parameter can name passes through the client."""
         if is_utf8(source.path + target.path) and (reference := await self._reference(source)):
-            self._edit('copy', {'from': reference, 'from-owner': source.tree.owner, 'to': target.path or '.'})
+            self._edit('copy', {'from': reference, 'to': target.path or '.'}, source.tree.owner)
         elif source.type == 'link':
             self.store({target: Symlink((await reader.link_target(source)).encode(errors='surrogateescape'))})
         elif source.type != 'directory':
@@ -85,14 +91,18 @@ class Change:
         else:
             self.store({target: None})
 
-    async def apply(self, concurrency: int = 8) -> None:
+    async def apply(self) -> None:
         """Runs the steps."""
+        for (operation, owner), edits in self._edits.items():
+            self._steps += [functools.partial(self._send_edits, operation, owner, part) for part in _lists(edits)]
+            # The service moves and copies lists only in a draft.
+            self._uses_draft |= len(edits) > 1 and operation != 'remove'
         if not self._steps:
             return
         self.begin()
         try:
-            query = await self.query()
-            await each(lambda step: step(query), self._steps, concurrency)
+            await self.query()
+            await each(lambda step: step(), self._steps, 8)
         except BaseException as error:
             await self.abandon(error)
             raise
@@ -100,7 +110,7 @@ class Change:
 
     def begin(self) -> None:
         """Precedes the writes. `finish` or `abandon` must follow."""
-        self._uses_draft = self.is_in_transaction or len(self._steps) > 1 or bool(self._created)
+        self._uses_draft |= len(self._steps) > 1 or bool(self._created)
         self.draft.running.add(self)
         if self.draft.has_ended:
             self._release(has_stored=False)
@@ -112,6 +122,17 @@ class Change:
             return {}
         await self.draft.open()
         return self.draft.query
+
+    async def write(self, files: Files, on_sent: Callable[[int], object] | None = None) -> None:
+        """Stores one group of `uploads.bundles`, or leaves it to the transaction's next batch."""
+        query, held = await self.query(), await self._for_batch(files)
+        if held and self.draft.batch and self.draft.batch.accept(held):
+            # Another thread may have shared the draft meanwhile.
+            if self.draft.batch.is_due or self.draft.is_shared:
+                await self.draft.flush()
+            return
+        await self.draft.flush()
+        await uploads.store(self.draft, files, query, on_sent)
 
     async def finish(self) -> None:
         """Ends a change whose writes have all succeeded."""
@@ -148,6 +169,15 @@ class Change:
                 return None
         return join(f'{tree.dataset}@{version}' if version else f'{tree.root}', source.path)
 
+    async def _for_batch(self, files: Files) -> dict[Location, Memory] | None:
+        """Copies of small files, because the caller may reuse its buffers. Workers must see each write at once."""
+        if not self.draft.batch or self.draft.is_shared or self._created:
+            return None
+        plain = {place: source for place, source in files.items() if source and not isinstance(source, Symlink)}
+        if len(plain) < len(files) or sum(source.size for source in plain.values()) > batch.FILE_BYTES:
+            return None
+        return {place: Memory(b''.join([chunk async for chunk in source.chunks(0)])) for place, source in plain.items()}
+
     def _release(self, has_stored: bool) -> None:
         for location in self._created:
             self.draft.claimed.discard(location)
@@ -156,7 +186,7 @@ class Change:
         self._created = []
         self.draft.running.discard(self)
 
-    async def _store(self, files: Files, progress: Callable[[Location], Progress] | None, query: Query) -> None:
+    async def _store(self, files: Files, progress: Callable[[Location], Progress] | None) -> None:
         with contextlib.ExitStack() as stack:
             sizes = [
                 (stack.enter_context(progress(location)), source.size)
@@ -165,27 +195,34 @@ class Change:
             ]
             for callback, size in sizes:
                 callback.set_size(size)
-            await uploads.store(self.draft, files, query, sizes[0][0].absolute_update if sizes else None)
+            await self.write(files, sizes[0][0].absolute_update if sizes else None)
             for callback, size in sizes:
                 callback.absolute_update(size)
 
-    def _edit(self, operation: str, parameters: Query) -> None:
-        async def step(query: Query) -> None:
-            request = Request('POST', f'/edits/{operation}', {**query, **parameters, 'name': self.draft.dataset})
-            report_warning((await self._connection.call_once(request)).lines()[0])
+    def _edit(self, operation: str, edit: Edit, owner: str | None = None) -> None:
+        self._edits.setdefault((operation, owner), []).append(edit)
 
-        self._steps.append(step)
+    async def _send_edits(self, operation: str, owner: str | None, edits: list[Edit]) -> None:
+        query = await self.query()
+        await self.draft.flush()
+        request = Request('POST', f'/edits/{operation}', {**query, 'name': self.draft.dataset, 'from-owner': owner})
+        request.headers = {'Content-Type': 'application/x-www-form-urlencoded'}
+        request.body = Memory('&'.join(map(_encode, edits)).encode())
+        report_warning((await self._connection.call_once(request)).lines()[0])
 
 
-def _batches(paths: list[str]) -> Iterator[list[str]]:
-    batch: list[str] = []
+def _encode(edit: Edit) -> str:
+    return '&'.join(f'{name}={quote(value, safe="")}' for name, value in edit.items())
+
+
+def _lists(edits: list[Edit]) -> Iterator[list[Edit]]:
+    part: list[Edit] = []
     total = 0
-    for path in paths:
-        size = len(f'&path={quote(path, safe="")}')
-        if batch and total + size > _QUERY_BYTES:
-            yield batch
-            batch, total = [], 0
-        batch.append(path)
+    for edit in edits:
+        size = len(_encode(edit)) + 1
+        if part and (total + size > _LIST_BYTES or len(part) == _LIST_EDITS):
+            yield part
+            part, total = [], 0
+        part.append(edit)
         total += size
-    if batch:
-        yield batch
+    yield part

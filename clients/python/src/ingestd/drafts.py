@@ -9,6 +9,7 @@ import uuid
 from collections.abc import Mapping
 from typing import Any
 
+from .batch import Batch
 from .connection import CLEANUP_SECONDS, Connection, Query, Request, log
 from .entries import Location
 from .errors import VersionConflictError, code_of
@@ -36,6 +37,8 @@ class Draft:
         self.is_shared = False
         # If it was shared before it had an ID.
         self.journal: Journal | None = None
+        # The files that a transaction has yet to send.
+        self.batch: Batch | None = None
         self.has_ended = False
         # A failure that may have left a part of a call's writes in the draft.
         self.failure: BaseException | None = None
@@ -70,6 +73,14 @@ class Draft:
             with contextlib.suppress(OSError):
                 if self.id is None and not self.journal and not self.has_ended:
                     self.journal = Journal.create()
+        # The others must see the writes so far, and their own must not be replaced by those.
+        if self.batch and not self.batch.wait():
+            self.failure = OSError(errno.EBUSY, "the transaction was passed on from within fsspec's event loop")
+
+    async def flush(self) -> None:
+        """Precedes each request that reads the draft or writes to it."""
+        if self.batch and not self.is_joined:
+            await self.batch.flush()
 
     async def open(self) -> None:
         """Creates the draft with a write that changes nothing, and learns its ID. It must have a dataset."""
@@ -90,6 +101,8 @@ class Draft:
 
     async def describe(self, location: Location, *, committed: bool = False) -> dict[str, Any]:
         """The dataset's newest version and its entry at a path, by default with this draft applied."""
+        if not committed:
+            await self.flush()
         query = {'name': location.dataset, 'target': location.path or '.', 'own': 'true'}
         return await self.connection.get('/edits/target', {**query, 'draft': None if committed else self.name})
 
@@ -121,6 +134,7 @@ class Draft:
                 return None
         elif not f'{path}/'.startswith((f'{self.dataset}/', f'{self.dataset}@latest/')):
             return None
+        await self.flush()
         try:
             location = await self._split(path)
         except NotADirectoryError:
@@ -160,6 +174,7 @@ class Draft:
             raise OSError(errno.EIO, 'nothing was committed, because a write failed midway') from self.failure
         if self.running:
             raise OSError(errno.EBUSY, 'nothing was committed, because a file is still open or being written')
+        await self.flush()
         try:
             records = self._close_journal()
         except OSError as error:
@@ -180,6 +195,8 @@ class Draft:
     async def discard(self) -> None:
         """Deletes the draft. It only logs a failure, which must not hide the caller's error."""
         self.has_ended = True
+        if self.batch and not self.is_joined:
+            self.batch.discard()
         datasets = {self.dataset} if self.dataset else set()
         with contextlib.suppress(OSError):
             datasets.update(dataset for dataset, _ in self._close_journal())
@@ -197,7 +214,11 @@ class Draft:
         if parent in self._directories:
             return self._directories[parent] / name
         head, rest = split_utf8(path)
-        return self._remember(head, await self._target(head)) / rest
+        target = await self._target(head)
+        if self.batch and not self.is_joined and self.batch.blocks(Location(target['dataset'], target['path'])):
+            await self.flush()
+            target = await self._target(head)
+        return self._remember(head, target) / rest
 
     async def _target(self, path: str) -> dict[str, Any]:
         return await self.connection.get('/edits/target', {'ref': path, 'own': 'true', 'draft': self.name})

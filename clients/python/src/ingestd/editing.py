@@ -15,6 +15,7 @@ from .changes import Change, Progress
 from .entries import Entry, Location
 from .errors import LinkError
 from .names import ancestors, basename
+from .reading import Reader
 from .selection import Paths, Selector, outermost, require_distinct, texts
 from .sources import Memory, Source
 from .tasks import blocking, each
@@ -146,10 +147,17 @@ class EditingFileSystem(BrowsingFileSystem):
 
     # Edits
 
+    async def _reader_of(self, paths: Paths) -> Reader:
+        """A reader for one call, which finds the members of a list in the listings of their directories."""
+        reader, given = self._reader(), self._paths(paths)
+        if isinstance(given, list):
+            await reader.prefetch(given)
+        return reader
+
     async def _rm(self, path: Paths, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
         """Removes paths as one version. Removing a dataset's name empties it, and keeps its versions."""
         source = self._paths(path)
-        selector = Selector(self._reader(), recursive, maxdepth, is_destructive=True)
+        selector = Selector(await self._reader_of(source), recursive, maxdepth, is_destructive=True)
 
         async def select(path: str) -> list[Entry]:
             entries, is_pattern = await selector.match(path)
@@ -200,12 +208,13 @@ class EditingFileSystem(BrowsingFileSystem):
         **kwargs: Any,
     ) -> None:
         """Copies on the server as one version, from any dataset and version. `on_error` can ignore missing paths."""
-        change, reader = self._change(), self._reader()
+        change, reader = self._change(), await self._reader_of(path1)
         selector = Selector(reader, recursive, maxdepth, ignores_missing=on_error == 'ignore')
-        for entry, location in await self._pairs(change, selector, path1, path2):
+        pairs = await self._pairs(change, selector, path1, path2)
+        for entry, _ in pairs:
             if entry.type == 'directory' and not recursive:
                 raise IsADirectoryError(errno.EISDIR, 'copying a directory needs recursive=True', entry.name)
-            await change.copy(reader, entry, location)
+        await each(lambda pair: change.copy(reader, *pair), pairs)
         await change.apply()
 
     async def _cp_file(self, path1: str, path2: str, **kwargs: Any) -> None:
@@ -219,7 +228,7 @@ class EditingFileSystem(BrowsingFileSystem):
         if isinstance(source, str) and self._strip_protocol(source) == self._strip_protocol(texts(path2)):
             _require_direct([await self._reader().stat(self._require_path(source), follow=False)])
             return
-        selector = Selector(self._reader(), recursive, maxdepth, is_destructive=True)
+        selector = Selector(await self._reader_of(source), recursive, maxdepth, is_destructive=True)
         pairs = await self._pairs(change, selector, source, path2)
         _require_direct([entry for entry, _ in pairs])
         sources = await change.locate([entry.name for entry, _ in pairs])
@@ -228,7 +237,7 @@ class EditingFileSystem(BrowsingFileSystem):
         for old, new in moves:
             if old != new:
                 change.move(old, new)
-        await change.apply(concurrency=1)
+        await change.apply()
 
     async def _mv_file(self, path1: str, path2: str) -> None:
         await self._mv([path1], [path2])
@@ -252,7 +261,7 @@ def _require_direct(entries: list[Entry]) -> None:
 
 
 def _require_independent(moves: list[tuple[Location, Location]]) -> None:
-    """Moves run in sequence, so none may touch the source of another."""
+    """The moves of a call take effect together, so none may touch the source of another."""
     sources = {old.path: number for number, (old, _) in enumerate(moves)}
     targets = {new.path: number for number, (_, new) in enumerate(moves)}
     for number, (old, new) in enumerate(moves):

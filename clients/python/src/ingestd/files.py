@@ -21,7 +21,7 @@ from .entries import Entry, Location, describe
 from .reading import Reader
 from .sources import Memory, bytes_of
 from .tasks import Job
-from .uploads import Upload, store
+from .uploads import Upload
 
 # The parts that files are sending in the background.
 _parts: 'weakref.WeakSet[Job]' = weakref.WeakSet()
@@ -208,9 +208,10 @@ class WriteFile(AbstractBufferedFile):
                 raise self._change.draft.gone()
             if self._upload:
                 await self._append(part)
+                await self._change.draft.flush()
                 await self._upload.complete()
             else:
-                await store(self._change.draft, {self._location: Memory(part)}, await self._change.query())
+                await self._change.write({self._location: Memory(part)})
         except BaseException as error:
             await self._abort(error)
             raise

@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import datetime
 import os
+from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
 from fsspec.asyn import get_loop
@@ -13,29 +14,33 @@ from fsspec.utils import stringify_path
 from . import settings
 from . import transaction as transactions
 from .changes import Change
-from .connection import Connection, Request
+from .connection import Connection, Request, log
 from .drafts import Draft
 from .editing import EditingFileSystem
 from .entries import require_file
-from .errors import VersionNotFoundError
+from .errors import UnavailableError, VersionNotFoundError
 from .files import CompressedFile, ReadFile, TextFile, WriteFile
 from .names import quote
 from .reading import Reader
 from .settings import Account
 from .sources import Memory
-from .tasks import Job, blocking
+from .tasks import Job, blocking, iterate
 from .transaction import Ticket, Transaction
+
+# Shorter than the time for which proxies usually let a request be silent.
+_POLL_SECONDS = 25
 
 
 @dataclasses.dataclass(frozen=True)
 class Version:
-    """One version of a dataset. `root` is its CID."""
+    """One version of a dataset. `root` is its CID, and `author` the owner of the token that added it."""
 
     number: int
     root: str
     created: datetime.datetime
     message: str
     tags: tuple[str, ...]
+    author: str | None = None
 
 
 class IngestdFileSystem(EditingFileSystem):
@@ -186,6 +191,38 @@ class IngestdFileSystem(EditingFileSystem):
         except VersionNotFoundError as error:
             raise self.connection.seen.explain(self._require_path(dataset), error) from None
 
+    async def _follow(self, dataset: str, since: int | None = None) -> AsyncIterator[Version]:
+        """Yields the versions after the number `since`, oldest first, and then each new one. It outlasts any outage.
+
+        Without `since`, it begins after the version that is the newest when the iteration starts.
+        """
+        catalog, owner = self._catalog(dataset), {'owner': self.connection.account.owner}
+        # A silent server is given up after `timeout`.
+        wait = f'{int(min(_POLL_SECONDS, max(1, self.connection.timeout // 2)))}s'
+        try:
+            last = (await self.connection.get(catalog, owner))['last_version'] if since is None else since
+            while True:
+                request = Request('GET', f'{catalog}/versions', {**owner, 'since': last, 'wait': wait})
+                try:
+                    lines = (await self.connection.call(request)).lines()
+                except UnavailableError as error:
+                    if not self.connection.has_responded:
+                        raise
+                    log.warning('still following %s, after: %s', dataset, error)
+                    await asyncio.sleep(1)
+                    continue
+                for version in map(_version, lines):
+                    if version.number > last + 1:
+                        log.warning('%s no longer has the versions between %d and %d', dataset, last, version.number)
+                    last = version.number
+                    yield version
+        except VersionNotFoundError as error:
+            raise self.connection.seen.explain(self._require_path(dataset), error) from None
+
+    def follow(self, dataset: str, since: int | None = None) -> Iterator[Version]:
+        """The blocking form of `_follow`."""
+        return iterate(self._follow(dataset, since), self.loop)
+
     async def _tag(self, dataset: str, tag: str, version: int | str = 'latest') -> Version:
         """Tags a version, given by its number or another tag. This is not part of a transaction."""
         catalog, query = self._catalog(dataset), {'owner': self.connection.account.owner}
@@ -203,7 +240,8 @@ class IngestdFileSystem(EditingFileSystem):
 
 def _version(line: dict[str, Any]) -> Version:
     created = datetime.datetime.fromisoformat(line['pin']['created'])
-    return Version(line['version'], line['pin']['root'], created, line['message'], tuple(line['tags']))
+    author = line.get('author_name') or line.get('author')
+    return Version(line['version'], line['pin']['root'], created, line['message'], tuple(line['tags']), author)
 
 
 def _restore(

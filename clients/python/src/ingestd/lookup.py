@@ -1,10 +1,11 @@
 """Finds and lists entries in the versions of datasets, and in the draft of a transaction."""
 
+import contextlib
 import dataclasses
 import errno
 import os
 import posixpath
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any, TypeVar
 
 from .connection import Connection, Request, json_lines
@@ -20,17 +21,20 @@ _TYPES = {'file': 'file', 'directory': 'directory', 'symlink': 'link'}
 _ANY_DEPTH = 1 << 20
 # As in Linux.
 _LINK_LIMIT = 40
+# A listing replaces the lookups of this many of its entries, for each of its pages that it may read.
+_LOOKUPS_PER_PAGE = 4
 # The directory of all datasets.
 _TOP = Entry('', 'directory')
 
 
 class Lookup:
-    """Sees a transaction's draft if there is one. Nothing is cached, so no result is stale."""
+    """Sees a transaction's draft if there is one. It serves one call, so no result is stale."""
 
     def __init__(self, connection: Connection, draft: Draft | None) -> None:
         self._connection = connection
         self._draft = draft
         self._owner = connection.account.owner
+        self._listed: dict[str, Entry] = {}
 
     async def datasets(self) -> list[str]:
         """The names of the datasets that have a version."""
@@ -52,7 +56,49 @@ class Lookup:
                 self._connection.seen.require_none_vanished(path, tree.dataset, has_version=True)
                 raise
 
+        if listed := self._listed.get(path):
+            return await self.follow(listed) if follow else listed
         return await self._at(path, find, in_version) if path else _TOP
+
+    async def prefetch(self, paths: list[str]) -> None:
+        """Saves the requests of `stat` for paths that share a directory."""
+        siblings: dict[str, set[str]] = {}
+        for path in paths:
+            parent, _, name = path.rpartition('/')
+            # The others may name a dataset or a version.
+            if parent and '@' not in name and path not in self._connection.seen.names:
+                siblings.setdefault(parent, set()).add(name)
+        await each(lambda item: self._prefetch(*item), siblings.items())
+
+    async def _prefetch(self, path: str, names: set[str]) -> None:
+        if len(names) < _LOOKUPS_PER_PAGE:
+            return
+        # `stat` then reports the error for the path that the caller has named.
+        with contextlib.suppress(FileNotFoundError, NotADirectoryError, LinkError):
+            directory = await self.stat(path)
+            if directory.type != 'directory':
+                return
+            pages = self._pages(directory)
+            for _ in range(len(names) // _LOOKUPS_PER_PAGE):
+                for node in await anext(pages, ()):
+                    if (name := _name(node)) in names:
+                        self._listed[f'{path}/{name}'] = directory.child(name, **_fields(node))
+
+    async def _pages(self, directory: Entry) -> AsyncIterator[list[dict[str, Any]]]:
+        """The entries of a directory, with their exact names."""
+        tree, path = directory.tree, quote(directory.path)
+        route = f'/drafts/entries/{path}' if tree.draft else f'/entries/{tree.root}/{path}'
+        query: dict[str, Any] = {'name': tree.dataset, 'draft': tree.draft} if tree.draft else {'offset': 0}
+        while True:
+            reply = await self._connection.call(Request('GET', route, query))
+            (page,) = reply.lines()
+            yield page['entries']
+            if tree.draft and (after := reply.headers.get('X-Next-After')):
+                query['after'] = after
+            elif not tree.draft and page['truncated']:
+                query['offset'] += len(page['entries'])
+            else:
+                return
 
     async def follow(self, entry: Entry, links: tuple[str, ...] = ()) -> Entry:
         """The file or directory that a link leads to. `links` are those that are being followed already."""
@@ -166,10 +212,10 @@ class Lookup:
         if directory == _TOP:
             names = await self.datasets()
             return [(entry, False) for entry in await each(self._dataset, names) if entry]
-        nodes = await (self._list_draft(directory) if directory.tree.draft else self._list_version(directory, depth))
+        nodes = await (self._list_exactly(directory) if directory.tree.draft else self._list_version(directory, depth))
         entries = []
         for node in nodes:
-            name = unquote(node['segment']) if 'segment' in node else node['name']
+            name = _name(node)
             if name in ('', '.', '..') or '/' in name:
                 raise OSError(errno.EINVAL, f'the directory has the invalid name {name!r}', directory.name)
             entries.append((directory.child(join(node.get('parent', ''), name), **_fields(node)), 'listed' in node))
@@ -182,10 +228,8 @@ class Lookup:
             # It was removed after it had been listed.
             return None
 
-    async def _list_draft(self, directory: Entry) -> list[dict[str, Any]]:
-        query = {'name': directory.tree.dataset, 'draft': directory.tree.draft}
-        pages = await self._connection.pages(f'/drafts/entries/{quote(directory.path)}', query)
-        return [node for page in pages for node in page['entries']]
+    async def _list_exactly(self, directory: Entry) -> list[dict[str, Any]]:
+        return [node async for page in self._pages(directory) for node in page]
 
     async def _list_version(self, directory: Entry, depth: int) -> list[dict[str, Any]]:
         request = Request('GET', f'/ipfs/{directory.cid}', {'list-depth': depth}, {'Accept': 'application/x-ndjson'})
@@ -195,13 +239,7 @@ class Lookup:
             return nodes
         if all('parent' in node for node in inexact):
             return await self._list_version(directory, 1)
-        # Only these pages have the exact names.
-        nodes, route = [], f'/entries/{directory.tree.root}/{quote(directory.path)}'
-        while True:
-            page = await self._connection.get(route, {'offset': len(nodes)})
-            nodes += page['entries']
-            if not page['truncated']:
-                return nodes
+        return await self._list_exactly(directory)
 
     async def _get_by_cid(self, entry: Entry, request: Request) -> bytes:
         async def get(root: str | None) -> bytes:
@@ -234,6 +272,10 @@ def levels_below(directory: Entry, entry: Entry) -> int:
 def is_absent_from_directory(error: FileNotFoundError) -> bool:
     """Whether the service has reached a directory that lacks the next name. That saves the search for a link."""
     return problem_of(error).get('message', '').startswith('no entry named ')
+
+
+def _name(node: dict[str, Any]) -> str:
+    return unquote(node['segment']) if 'segment' in node else node['name']
 
 
 def _fields(node: dict[str, Any]) -> dict[str, Any]:

@@ -8,7 +8,7 @@ import os
 import sys
 import threading
 import weakref
-from collections.abc import Awaitable, Callable, Coroutine, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Iterator
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from fsspec.asyn import get_loop, reset_lock
@@ -126,6 +126,16 @@ class Job:
             running = asyncio.get_running_loop()
         if running is self._loop:
             raise RuntimeError("a blocking method was called in fsspec's event loop; await its coroutine instead")
+
+
+def iterate(items: AsyncIterator[Item], loop: asyncio.AbstractEventLoop) -> Iterator[Item]:
+    """The synchronous form of an iterator that never yields `None`."""
+
+    async def step() -> Item | None:
+        return await anext(items, None)
+
+    while (item := Job(step(), loop).result()) is not None:
+        yield item
 
 
 def blocking(

@@ -2,6 +2,7 @@
 
 import asyncio
 import dataclasses
+import functools
 import hashlib
 import multiprocessing
 import os
@@ -13,7 +14,8 @@ from typing import Any, Protocol
 
 import fsspec.transaction
 
-from . import shutdown
+from . import shutdown, uploads
+from .batch import Batch
 from .connection import Connection
 from .drafts import Draft
 from .journal import Journal
@@ -57,6 +59,7 @@ class Transaction(fsspec.transaction.Transaction):
         if message and len(message.encode()) > 4096:
             raise ValueError('a message has at most 4096 bytes')
         self.draft = Draft(fs.connection, message, if_version)
+        self.draft.batch = Batch(functools.partial(uploads.store_all, self.draft))
         #: After the commit, the number of the dataset's newest version. `None` if nothing was written.
         self.version: int | None = None
         # The other instances that have written to it.

@@ -51,6 +51,12 @@ async def store(draft: Draft, files: Files, query: Query, on_sent: Callable[[int
         report_warning(summary)
 
 
+async def store_all(draft: Draft, files: Files) -> None:
+    """Stores any number of files in a draft that is open."""
+    for bundle in bundles(files):
+        await store(draft, bundle, draft.query)
+
+
 async def _store_large(
     draft: Draft, location: Location, source: Source, query: Query, on_sent: Callable[[int], object] | None
 ) -> None:
