@@ -1,4 +1,5 @@
 """A folder that is emptied while programs write to it, its consumers, and its space (RFC 0063)."""
+
 import json
 import os
 import random
@@ -27,7 +28,8 @@ def team_daemon(bench, quota='8MiB'):
     (tokens := bench.directory / 'tokens').touch(0o600)
     tokens.write_text(
         f'{ADMIN} admin\n{LAB} read,ingest,manage owner=lab dataset=lab-* quota={quota}\n'
-        f'{READER} read dataset=lab-*\n{OTHER} read,ingest owner=other dataset=other-*\n')
+        f'{READER} read dataset=lab-*\n{OTHER} read,ingest owner=other dataset=other-*\n'
+    )
     return bench.daemon('--token-file', str(tokens), headers=bearer(ADMIN))
 
 
@@ -69,8 +71,11 @@ class Feed:
         self._expect_nothing_lost()
         left = files_in(self._folder)
         stored = stored_files(self._bench, self._client, self._name)
-        expect(all(stored.get(path, content) != content for path, content in left.items()),
-               'files without a conflict are still at the source: %s', sorted(left))
+        expect(
+            all(stored.get(path, content) != content for path, content in left.items()),
+            'files without a conflict are still at the source: %s',
+            sorted(left),
+        )
         expect(not self._options or not left, '--overwrite has left %s', sorted(left))
 
     def _start(self):
@@ -150,7 +155,8 @@ def a_follower_outlives_a_restart_and_the_loss_of_its_server(bench):
         first, second, third = cluster.peers
         put(third.api, {'1': b'1'}, name='feed', target='/')
         follower = Client(bench, first.api).start(
-            'versions', 'feed', '--follow', '--since', '0', '--enc=json', address=f'{first.api.url},{second.api.url}')
+            'versions', 'feed', '--follow', '--since', '0', '--enc=json', address=f'{first.api.url},{second.api.url}'
+        )
 
         def expect_line(number):
             line = follower.process.stdout.readline()
@@ -187,7 +193,11 @@ def versions_name_their_authors_and_the_changes_of_a_path(bench):
         def listed(*words):
             return [json.loads(line) for line in client.run('versions', '--enc=json', *words)[0].splitlines()]
 
-        for words, numbers in (['lab-data/d/a'], [3, 1]), (['lab-data/d'], [4, 3, 1]), (['lab-data', '--since', 2], [3, 4]):
+        for words, numbers in (
+            (['lab-data/d/a'], [3, 1]),
+            (['lab-data/d'], [4, 3, 1]),
+            (['lab-data', '--since', 2], [3, 4]),
+        ):
             found = [line['version'] for line in listed(*words)]
             expect(found == numbers, 'versions %s lists %s', words, found)
         expect({line['author_name'] for line in listed('lab-data')} == {'lab'}, 'the authors are wrong')
@@ -213,7 +223,9 @@ def checkpoints_with_retention_stay_within_their_quota(bench):
             return client.start('put', checkpoint, 'lab-run/model.pt').end(status)[1]
 
         def await_retention():
-            eventually(lambda: len(client.run('versions', '--enc=json', 'lab-run')[0].splitlines()) <= 2, 'nothing is pruned')
+            eventually(
+                lambda: len(client.run('versions', '--enc=json', 'lab-run')[0].splitlines()) <= 2, 'nothing is pruned'
+            )
 
         save(0)
         client.run('dataset', 'set', 'lab-run', '--keep-last', 2)
@@ -223,19 +235,25 @@ def checkpoints_with_retention_stay_within_their_quota(bench):
             await_retention()
         expect('--now' in notes, 'no refusal names the command that frees the allowance: %s', notes)
 
-        usage, (*lines, total) = usage_of(client, 'lab-run'), map(json.loads, client.run('du', '--enc=json')[0].splitlines())
+        usage, (*lines, total) = (
+            usage_of(client, 'lab-run'),
+            map(json.loads, client.run('du', '--enc=json')[0].splitlines()),
+        )
         expect([line['name'] for line in lines] == ['lab-run'], 'the team sees %s', lines)
         expect(round(usage['newest'] / MIB) == round(usage['older'] / MIB) == 1, 'du reports %s', usage)
         for figure, counted in (usage['newest'] + usage['older'], 'used_bytes'), (usage['removed'], 'removed_bytes'):
             expect(0 <= figure - total[counted] <= FREE_OVERHEAD, 'du reports %s, the quota %s', usage, total)
-        expect(json.loads(client.run('dataset', 'ls', '--enc=json')[0])['usage'] == usage, '`dataset ls` differs from du')
+        expect(
+            json.loads(client.run('dataset', 'ls', '--enc=json')[0])['usage'] == usage, '`dataset ls` differs from du'
+        )
 
         client.run('prune', 'lab-run', '--now')
         expect(usage_of(client, 'lab-run')['removed'] == 0, 'removed versions still hold space')
-        client.run('dataset', 'set', 'lab-run', '--keep-for', '0')
+        client.run('dataset', 'set', 'lab-run', '--keep-for', '1s')
         for step in range(20, 40):
             save(step)
             await_retention()
+            eventually(lambda: usage_of(client, 'lab-run')['removed'] < 3 * MIB, 'removed versions keep their space')
         directory = json.loads(client.run('du', '--enc=json', 'lab-run/')[0].splitlines()[-1])
         expect(directory == {'path': '.', 'bytes': MIB, 'files': 1}, 'du of the directory reports %s', directory)
 
@@ -256,22 +274,30 @@ def the_examples_of_the_guide_to_feeds_run(bench):
             shell.run(f'mkdir -p incoming; echo {number} > incoming/scan-{number}')
             eventually(lambda command=command: run_when_settled(command), 'the folder is not emptied')
         if shutil.which('systemd-analyze'):
-            (shell.directory / 'scope-feed.service').write_text(service.replace('/usr/bin/', f'{bench.options.cli.resolve().parent}/'))
+            (shell.directory / 'scope-feed.service').write_text(
+                service.replace('/usr/bin/', f'{bench.options.cli.resolve().parent}/')
+            )
             (shell.directory / 'scope-feed.timer').write_text(timer)
-            result = subprocess.run(['systemd-analyze', 'verify', './scope-feed.service', './scope-feed.timer'],
-                                    cwd=shell.directory, capture_output=True, text=True)
+            result = subprocess.run(
+                ['systemd-analyze', 'verify', './scope-feed.service', './scope-feed.timer'],
+                cwd=shell.directory,
+                capture_output=True,
+                text=True,
+            )
             expect(result.returncode == 0 and 'scope-feed' not in result.stderr, 'systemd says: %s', result.stderr)
 
         [consumer] = examples(page, 'Process each new version')
         (shell.directory / 'consumer').write_text(consumer)
-        output = shell.run('''
+        output = shell.run("""
             echo 1 > processed
             set -m
             bash consumer > consumed &
             trap 'kill -- -$!' EXIT
             until grep -qx 2 processed; do kill -0 $!; sleep 0.1; done
-            cat consumed''')
-        expect(output.startswith('version 2 is baf') and len(output.splitlines()) == 1, 'the consumer printed %s', output)
+            cat consumed""")
+        expect(
+            output.startswith('version 2 is baf') and len(output.splitlines()) == 1, 'the consumer printed %s', output
+        )
         output = shell.run(''.join(examples(page, 'Bound the space')))
         expect('NEWEST' in output and 'scan-1' in output, 'du printed %s', output)
 

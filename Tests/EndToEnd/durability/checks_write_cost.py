@@ -23,9 +23,25 @@ WRITE_COUNT = 5
 SERIES_SECONDS = 1.5
 # Each peer copies its audit entries and other facts at most this often, however many writes there are.
 FACT_SECONDS = 5
+# It would index and merge the layers of one series during the next.
+NO_PERIODIC_WORK = {'INGESTD_TIMERS_REPAIR': '1h', 'INGESTD_TIMERS_HOUSEKEEPING': '1h'}
 # (commands, syncs on all three peers), without those of etcd and of checkpoints.
-REPLICA_BUDGETS = {'upload': (4, 11), 'edit': (1, 7), 'keyed edit': (1, 7), 'keyed': (1, 6), 'put': (1, 6), 'part': (1, 10)}
-CODED_BUDGETS = {'upload': (6, 18), 'edit': (1, 7), 'keyed edit': (1, 7), 'keyed': (1, 6), 'put': (1, 6), 'part': (1, 13)}
+REPLICA_BUDGETS = {
+    'upload': (4, 11),
+    'edit': (1, 7),
+    'keyed edit': (1, 7),
+    'keyed': (1, 6),
+    'put': (1, 6),
+    'part': (1, 10),
+}
+CODED_BUDGETS = {
+    'upload': (6, 18),
+    'edit': (1, 7),
+    'keyed edit': (1, 7),
+    'keyed': (1, 6),
+    'put': (1, 6),
+    'part': (1, 13),
+}
 # For three servers of four disks and 8+4. Each file that a holder stores has one signed receipt.
 REFERENCE_BUDGETS = {
     'put': {'commands': 1, 'syncs': 20, 'files': 25, 'directories': 0, 'spools': 0, 'requests': 4, 'receipts': 5},
@@ -130,7 +146,7 @@ class Meter:
 
 
 def expect_budgets(bench, redundancy, budgets):
-    meter = Meter(bench, redundancy)
+    meter = Meter(bench, redundancy | NO_PERIODIC_WORK)
     with meter.cluster as cluster:
         s3, api = meter.s3, meter.coordinator.api
         for peer in cluster.peers:
@@ -146,11 +162,16 @@ def expect_budgets(bench, redundancy, budgets):
             ),
             'keyed edit': lambda number: put(
                 API(api.host, api.port, [('Idempotency-Key', f'edit-{number}')]),
-                {f'{number}': random_bytes(f'keyed edit {number}', 16_000)}, name='keyed', target='/'
+                {f'{number}': random_bytes(f'keyed edit {number}', 16_000)},
+                name='keyed',
+                target='/',
             ),
             'keyed': lambda number: put(
                 API(api.host, api.port, [('Idempotency-Key', number)]),
-                {f'{number}': random_bytes(f'keyed {number}', 16_000)}, name='edited', target='/', draft='job'
+                {f'{number}': random_bytes(f'keyed {number}', 16_000)},
+                name='edited',
+                target='/',
+                draft='job',
             ),
             'put': lambda number: s3.request('PUT', f'bucket/{number}', body=random_bytes(f'put {number}', 16_000)),
             'part': lambda number: s3.put_part(

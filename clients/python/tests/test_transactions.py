@@ -9,7 +9,7 @@ import draft_calls
 import fsspec
 import pytest
 
-from ingestd import VersionConflictError, journal
+from ingestd import VersionConflictError, changes, journal
 
 
 @pytest.fixture
@@ -119,7 +119,8 @@ def test_a_deferred_file_is_committed_with_its_transaction(fs, name):
     assert fs.cat(f'{name}/a') == b'1'
 
 
-def test_a_call_that_fails_midway_prevents_the_commit(fs, name):
+def test_a_call_that_fails_midway_prevents_the_commit(fs, name, monkeypatch):
+    monkeypatch.setattr(changes, '_LIST_EDITS', 1)
     fs.pipe({f'{name}/a': b'', f'{name}/b': b'', f'{name}/d/b/in the way': b''})
     with pytest.raises(OSError, match='failed midway'), fs.transaction:
         with pytest.raises(IsADirectoryError):

@@ -17,7 +17,7 @@ from ingestd import changes, tasks, uploads
 def small_requests(monkeypatch):
     """Small inputs then need several requests and resumable uploads."""
     monkeypatch.setattr(uploads, 'REQUEST_BYTES', 1000)
-    monkeypatch.setattr(changes, '_QUERY_BYTES', 30)
+    monkeypatch.setattr(changes, '_LIST_BYTES', 30)
 
 
 @pytest.fixture

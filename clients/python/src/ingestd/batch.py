@@ -39,6 +39,9 @@ class Batch:
     def accept(self, files: Mapping[Location, Memory]) -> bool:
         """Takes all of the files, or none if one of them is a directory of the batch or lies below one of its files."""
         with self._lock:
+            # The caller then flushes, which raises the error.
+            if self._sending and self._sending.done() and self._sending.exception():
+                return False
             if any(place.path in self._directories or self._blocks(place) for place in files):
                 return False
             if not self._files:

@@ -170,7 +170,7 @@ class Change:
         return join(f'{tree.dataset}@{version}' if version else f'{tree.root}', source.path)
 
     async def _for_batch(self, files: Files) -> dict[Location, Memory] | None:
-        """Copies of small files, because the caller may reuse its buffers. Workers must see each write at once."""
+        """Copies of small files, because the caller may reuse its buffers. Workers must see each write immediately."""
         if not self.draft.batch or self.draft.is_shared or self._created:
             return None
         plain = {place: source for place, source in files.items() if source and not isinstance(source, Symlink)}

@@ -80,7 +80,7 @@ class Lookup:
                 return
             pages = self._pages(directory)
             for _ in range(len(names) // _LOOKUPS_PER_PAGE):
-                for node in await anext(pages, ()):
+                for node in await anext(pages, []):
                     if (name := _name(node)) in names:
                         self._listed[f'{path}/{name}'] = directory.child(name, **_fields(node))
 
