@@ -1,3 +1,4 @@
+import Foundation
 import Spill
 import Testing
 
@@ -33,6 +34,23 @@ import Testing
         files.removeLast()
         files.append(try scratch.makeFile())
         #expect(files.count == 2)
+    }
+
+    @Test func aSmallFileStaysInMemoryUntilItGrows() throws {
+        let path = directory.file("removed")
+        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: false)
+        let scratch = DiskScratch(directory: path)
+        _ = try scratch.makeFile()
+        try FileManager.default.removeItem(atPath: path)
+        let (file, small) = (try scratch.makeFile(), [UInt8](repeating: 1, count: 100))
+        for _ in 0..<2 {
+            _ = try small.withUnsafeBytes { try file.append($0) }
+            try file.endAppending()
+        }
+        #expect(try read(file, 0, 200) == small + small)
+        #expect(throws: IOError.self) {
+            try [UInt8](repeating: 2, count: 100_000).withUnsafeBytes { try file.append($0) }
+        }
     }
 
     @Test func readingPastTheEndIsAnError() throws {

@@ -55,6 +55,11 @@ package struct MergeMachine: Sendable {
         while let id = isPeriodic ? due.min() : changed.min() {
             if isPeriodic { due.remove(id) } else { changed.remove(id) }
             guard let stack = Self.newestStack(id, in: state) else { continue }
+            // Examining the shards of every layer would cost more than the version itself.
+            if !isPeriodic, isFillingMerge(stack.layers, in: state) {
+                deferred.insert(id)
+                continue
+            }
             let runs = stack.layers.split { merging.contains($0) || !Self.canMerge($0, in: state) }
             if runs.joined().count < stack.layers.count { deferred.insert(id) }
             for run in runs.reversed() {
@@ -89,6 +94,14 @@ package struct MergeMachine: Sendable {
         }
         return layers.count == Self.tiers.itemLimit
             || layers.contains { state.index(ofLayout: $0) != nil }
+    }
+
+    /// Whether the only layers that call for a merge are too few small ones.
+    private func isFillingMerge(_ layers: [UploadID], in state: PinsetState) -> Bool {
+        let sizes = layers.map(state.listedBlockCount(ofLayer:))
+        guard merging.isEmpty, sizes.reduce(0, +) <= promptBlockLimit else { return false }
+        let groups = Self.groups(ofSizes: sizes)
+        return !groups.isEmpty && !groups.contains { isPrompt(Array(layers[$0]), in: state) }
     }
 
     /// The groups of layers to merge, given the sizes of all from oldest to newest.
