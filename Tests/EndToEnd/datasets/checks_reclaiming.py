@@ -171,7 +171,8 @@ def compact_during_edits(bench, file_count, shard_size):
 
         def edit(writer):
             while not done.is_set():
-                path = f'{writer}-{len(edits)}'
+                # Each directory must fit in a shard, however many edits there are.
+                path = '/'.join([writer, *f'{len(edits):05}'])
                 added = add(daemon.api, [Entry('f', path.encode())], name='data', target=path)
                 expect(added.root, 'an edit failed: %s', added)
                 edits.append(path)

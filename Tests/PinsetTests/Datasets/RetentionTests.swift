@@ -36,10 +36,10 @@ struct RetentionTests {
     }
 
     @Test mutating func recentVersionsAreCountedFromTheNewestOne() throws {
-        try add(on: ["2024-03-04T09", "2024-03-04T10", "2024-03-04T11", "2024-03-04T11"])
+        try add(on: ["2024-03-04T08", "2024-03-04T09", "2024-03-04T10", "2024-03-04T11"])
         #expect(
             try reasons(Retention(hourly: 3, within: 3_600_000)) == [
-                [.hourly], [.hourly, .within], [.within], [.hourly, .within],
+                [], [.hourly], [.hourly, .within], [.hourly, .within],
             ])
     }
 

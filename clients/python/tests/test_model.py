@@ -39,8 +39,8 @@ class Example:
     def stored(self):
         return tree_of_tar(self.admin('GET', f'/ipfs/{self.dataset}?format=tar', raw=True))
 
-    def run(self, kind, *, may_refuse=False):
-        """Returns whether the call has succeeded."""
+    def run(self, kind, *, may_refuse=False, may_defer=False):
+        """Returns whether the call has succeeded. With `may_defer`, a write can leave its error to the commit."""
         before, self.model.may_refuse = self.model.tree, may_refuse
         call, model_call = getattr(self, kind)()
         try:
@@ -55,6 +55,9 @@ class Example:
             assert isinstance(expected, OSError) or self.model.may_refuse, 'a valid call was refused'
             if kind in READS or kind == 'rm':
                 assert isinstance(expected, OSError) or not isinstance(error, ABSENT), 'it looks like an absent path'
+            return False
+        if may_defer and kind in ('pipe', 'write', 'put') and isinstance(expected, OSError):
+            self.is_error_deferred = True
             return False
         assert not isinstance(expected, OSError), f'it returned {result!r}'
         assert kind in CHANGES or result == expected
@@ -223,14 +226,18 @@ class Example:
             assert kind in READS or self.stored() == self.model.tree
 
     def transaction(self):
-        before = self.model.tree
+        before, self.is_error_deferred = self.model.tree, False
         try:
             with self.fs.transaction:
                 for kind in self.calls():
-                    self.run(kind)
+                    self.run(kind, may_defer=True)
+                    if self.is_error_deferred:
+                        break
         except OSError as error:
-            assert self.has_failed and 'failed midway' in str(error)
+            assert self.is_error_deferred or self.has_failed and 'failed midway' in str(error)
             self.model.tree = before
+        else:
+            assert not self.is_error_deferred, 'an invalid write was committed'
         assert self.stored() == self.model.tree
 
     def prune(self):
