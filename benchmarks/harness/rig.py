@@ -172,10 +172,11 @@ class Rig:
         return self.serve(command, data, port, env).ready()
 
     def cluster(self, count: int, relayed: bool = False, env: dict[str, str] | None = None,
-                init_options: Sequence[Sequence[str]] = ()) -> list[Server]:
+                init_options: Sequence[Sequence[str]] = (),
+                own_settings: Sequence[dict[str, str]] = ()) -> list[Server]:
         """Peers peer0, peer1, ...; with `relayed`, each peer port sits behind one of `links`.
 
-        `init_options` has further arguments of `ingestd init` for each peer.
+        `init_options` has further arguments of `ingestd init` for each peer, and `own_settings` further variables.
         """
         peers: list[Server] = []
         membership: list[str] = ["--cluster"]
@@ -193,7 +194,8 @@ class Rig:
                        "--advertise", f"127.0.0.1:{self.links[-1].port if relayed else port}",
                        "--etcd-client-listen", f"127.0.0.1:{free_port()}",
                        "--etcd-peer-listen", f"127.0.0.1:{free_port()}"]
-            peers.append(self.serve(command, data, api, {"INGESTD_PEER_HOST": data.name} | (env or {})).ready())
+            settings = {"INGESTD_PEER_HOST": data.name} | (env or {}) | (own_settings[number] if own_settings else {})
+            peers.append(self.serve(command, data, api, settings).ready())
         return peers
 
     def environment(self, port: int) -> dict[str, str]:
