@@ -18,6 +18,8 @@ struct EditAttempt {
     /// A flat version takes the blocks of shards up to this size into its own, so that repeated
     /// small edits do not leave a shard each. Each edit stores half of this again on average.
     static let copiedShardByteLimit = 16 << 10
+    /// Listing more files than this would delay the edit noticeably.
+    private static let shedFileLimit = 1 << 16
     /// Keeps the sizes that a DAG declares from overflowing a sum.
     private static let largestEstimate = 1 << 56
 
@@ -181,7 +183,10 @@ struct EditAttempt {
             storedByteCount: builder.storedByteCount)
         content.fileCount = Self.total(totals.fileCount, adding: result.fileCountDelta)
         let listed = absorbed.isEmpty && !isCommit ? 0 : added
-        content.reusedByteCount = sharesLayers ? kept + listed : builder.borrowedByteCount
+        // The new directory nodes replace some of the base's, too.
+        let live = try await keptByteCount(
+            after: result, adding: max(added, listed + builder.storedByteCount), reading: blocks)
+        content.reusedByteCount = sharesLayers ? live + listed : builder.borrowedByteCount
         content.composition = Composition(sharesLayers: sharesLayers, absorbed: absorbed)
         if sharesLayers, keepsNewBlocks { content.composition?.keepsNewBlocks = true }
         content.keyedUpload = keyed
@@ -312,6 +317,7 @@ struct EditAttempt {
     private func mayShareLayers(keptByteCount: Int) async throws -> Bool {
         guard basis.mayStack, prefersStack || !basis.needsStrengthening else { return false }
         guard let base = basis.base?.upload else { return prefersStack && isCommit }
+        guard try await !shedsDeadShards() else { return false }
         return try await editor.peer.driver.read { [options = basis.options, prefersStack] in
             prefersStack
                 ? $0.mayListLayers(of: base, with: options)
@@ -319,11 +325,35 @@ struct EditAttempt {
         }
     }
 
+    /// Whether the version is flat so that retention can free the shards that only earlier ones need.
+    ///
+    /// Compaction would free them too, but it starts over whenever retention removes a version.
+    private func shedsDeadShards() async throws -> Bool {
+        guard !prefersStack, let base = basis.base, let version = basis.version?.version,
+            let fileCount = base.fileCount, fileCount <= Self.shedFileLimit,
+            base.payloadByteCount / 4 > baseByteCount
+        else { return false }
+        // Each version thus pays for a few files, even if every shard is still needed.
+        guard (version.number + 1).isMultiple(of: Self.shedPeriod(fileCount: fileCount)) else {
+            return false
+        }
+        return try await editor.peer.driver.read {
+            $0.dataset(version.dataset)?.policy.retention.isEmpty == false
+                && $0.unusableShards(ofLayout: base.upload).isEmpty
+        }
+    }
+
+    /// A power of two, so that the versions of a growing dataset reach a multiple of it.
+    private static func shedPeriod(fileCount: Int) -> Int {
+        max(64, 1 << (Int.bitWidth - (fileCount / 8).leadingZeroBitCount))
+    }
+
     /// Whether a small put replaces nothing in a base that is too large to copy. A flat version
     /// would then free nothing, and need an index of its own.
     private func onlyAdds(reading blocks: OverlaidBlocks) async throws -> Bool {
         guard isSmall, case .put = edit.operation, basis.mayStack, !basis.needsStrengthening,
-            let base = basis.base, base.payloadByteCount > Self.copiedShardByteLimit
+            let base = basis.base, base.payloadByteCount > Self.copiedShardByteLimit,
+            try await !shedsDeadShards()
         else { return false }
         let mayList = try await editor.peer.driver.read { [options = basis.options] in
             $0.mayListLayers(of: base.upload, with: options)
