@@ -52,13 +52,15 @@ package struct DatasetUsage: Sendable {
     ) {
         guard let layout = state.record(of: claim)?.layout else { return }
         var charge = count(layout.upload, as: part, in: state, cost: &cost)
-        // A shard can also have blocks that only earlier versions needed.
-        if part == .newest, let live = layout.liveByteCount, layout.payloadByteCount > 0 {
-            let share =
-                Int128(charge.blockByteCount) * Int128(live) / Int128(layout.payloadByteCount)
-            let needed = min(charge.blockByteCount, Int(clamping: share))
-            add(Charge(blockByteCount: charge.blockByteCount - needed), to: .older)
-            charge.blockByteCount = needed
+        // Its shards and indexes can also have blocks that only earlier versions needed.
+        if part == .newest, let live = layout.liveByteCount, layout.payloadByteCount > live {
+            let dead = Int128(layout.payloadByteCount - live)
+            for figure in [\Charge.blockByteCount, \Charge.overheadByteCount] {
+                let share = Int(
+                    Int128(charge[keyPath: figure]) * dead / Int128(layout.payloadByteCount))
+                byteCounts[.older, default: 0].addClamping(share)
+                charge[keyPath: figure] -= share
+            }
         }
         for (stack, _) in claim.attributeTrees {
             charge = charge + count(stack, as: part, in: state, cost: &cost)

@@ -27,6 +27,26 @@ import Testing
     }
 
     @Test(arguments: [true, false])
+    func aFeedDropsItsDeadShardsIfItHasRetention(hasRetention: Bool) async throws {
+        try await InProcessAPI.run { api in
+            var files = Dictionary(uniqueKeysWithValues: (0..<400).map { ("\($0)/d/f", "\($0)") })
+            try await api.addTree(files, "name=d")
+            if hasRetention { try await api.perform(.post, "/catalog/d?keep-last=1000") }
+            for number in 2...64 {
+                let text = "version \(number)"
+                files["0/d/f"] = text
+                try await api.put(["f": text], "name=d&target=0/d/f")
+            }
+            #expect(try await (api.layerCount(of: "d") == 0) == hasRetention)
+            try await api.expectTree(files, in: "d")
+            // Each version has replaced a directory node of about 18 KB.
+            let entry = try await api.send(.get, "/catalog/d?usage=true").json(CatalogEntry.self)
+            let usage = try #require(entry.usage)
+            #expect(usage.newest < usage.older / 4)
+        }
+    }
+
+    @Test(arguments: [true, false])
     func aTreeThatIsPutAgainAddsOnlyItsNewBlocks(isPartial: Bool) async throws {
         try await InProcessAPI.run { api in
             let (team, first) = (try await Team(api), TestTree())
