@@ -69,7 +69,7 @@ struct StreamDemandTests {
     func aLongLinkGetsTwelveStreamsWithinASecondAndThenAll(socketBufferByteCount: Int) {
         let found = counts(socketBufferByteCount: socketBufferByteCount) { count, _ in 8 * count }
         #expect(found.first == 12)
-        #expect(found.last == 32)
+        #expect(found[7] == 32)
     }
 
     @Test func aNarrowLinkStopsAfterOneStep() {

@@ -13,6 +13,11 @@ struct MemorySettingTests {
         #expect(try budget(nil).byteCount == 256 << 20)
     }
 
+    @Test(arguments: [(512, 16), (4096, 32), (1 << 20, 64)])
+    func concurrentUploadsFollowTheMemoryLimit(mebibytes: Int, count: Int) throws {
+        #expect(try SettingValues { _ in nil }.maxUploads(limitByteCount: mebibytes << 20) == count)
+    }
+
     @Test func theDefaultIsValidUnderAnyLimit() throws {
         #expect(try budget(nil, limit: 64 << 20).byteCount == MemoryBudget.minimumByteCount)
     }

@@ -11,9 +11,7 @@ struct StreamDemand {
     private static let slowLinkStreamCount = 12
     /// What a stream carries even on a long link.
     private static let leastBytesPerSecond = 8_000_000
-    /// Acknowledgements arrive in bursts, so a sample spans several units of each stream.
     private static let sampleDuration = Duration.milliseconds(500)
-    private static let sampleByteCount = 4 * StreamUnit.fullByteCount
 
     private var limit: Int
     private let rateLimit: Int
@@ -21,6 +19,9 @@ struct StreamDemand {
     /// The start of the current step. Socket buffers of any size only delay it.
     private var step: (time: Instant, backlogByteCount: Int)?
     private var sample: (start: Instant, acknowledgedByteCount: Int)?
+    /// What a sample spans of each stream. Acknowledgements arrive in bursts, so that is several
+    /// units, unless each one takes seconds.
+    private var sampleByteCount = 4 * StreamUnit.fullByteCount
     /// The bytes per second that justify the next step.
     private var requiredRate = 0.0
     private(set) var streamCount: Int
@@ -60,7 +61,10 @@ struct StreamDemand {
         guard now - last.time >= Self.slowStep.duration || now - start >= Self.slowUnitDuration
         else { return }
         let useful = min(limit, Self.slowLinkStreamCount, rateLimit / Self.leastBytesPerSecond)
-        streamCount = max(streamCount, useful)
+        guard useful > streamCount else { return }
+        streamCount = useful
+        sampleByteCount = StreamUnit.fullByteCount
+        sample = (now, 0)
     }
 
     /// Call it for each acknowledgement for which a unit has waited.
@@ -70,9 +74,9 @@ struct StreamDemand {
         let (start, startByteCount) = sample ?? (now, totalByteCount)
         sample = (start, startByteCount)
         let (duration, byteCount) = (now - start, totalByteCount - startByteCount)
-        guard duration >= Self.sampleDuration, byteCount >= Self.sampleByteCount * streamCount
+        guard duration >= Self.sampleDuration, byteCount >= sampleByteCount * streamCount
         else { return }
-        sample = nil
+        sample = (now, totalByteCount)
         grow(atRate: Double(byteCount) / (duration / .seconds(1)))
     }
 

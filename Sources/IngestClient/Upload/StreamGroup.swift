@@ -116,7 +116,8 @@ final class StreamGroup: LeafStreams {
         try stored.insert(leaf.cid)
         sentByteCount += UInt64(leaf.sectionByteCount)
         filling.append(leaf, meter: meter)
-        guard filling.byteCount >= unitByteCount else { return }
+        guard filling.byteCount >= min(unitByteCount, StreamUnit.byteCount(among: streams.count))
+        else { return }
         waiting.append(exchange(&filling, with: StreamUnit()))
         try await dispatch()
     }

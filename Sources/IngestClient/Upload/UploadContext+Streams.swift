@@ -23,7 +23,7 @@ extension UploadContext {
         let offered = try await streamLimit() * addressCount
         // The walk needs most of a low limit on open files.
         let descriptors = (OpenFileLimit.current - 16) / 8
-        let units = MemoryBudget.automatic().byteCount / StreamUnit.fullByteCount
+        let units = StreamUnit.memoryByteCount / StreamUnit.leastByteCount
         return max(1, min(offered, descriptors, units, 64) / jobCount)
     }
 

@@ -1,9 +1,13 @@
 import FileImport
+import PosixIO
 
 /// Consecutive CAR sections that one stream sends, and keeps in memory until they are acknowledged.
 struct StreamUnit: Sendable {
     /// The most that a stream sends in one request, except for the rest of the last block.
     static let fullByteCount = 16 << 20
+    /// Many streams have smaller units, down to this size, so that all fit in `memoryByteCount`.
+    static let leastByteCount = fullByteCount / 2
+    static let memoryByteCount = MemoryBudget.automatic().byteCount
     /// Smaller runs of bytes are copied together, so that few writes reach the socket.
     private static let pieceByteCount = 128 << 10
 
@@ -18,6 +22,11 @@ struct StreamUnit: Sendable {
     init(_ sections: TransferBuffer) {
         pieces = [sections]
         byteCount = sections.byteCount
+    }
+
+    /// The largest unit that each of so many streams can keep.
+    static func byteCount(among streamCount: Int) -> Int {
+        max(leastByteCount, min(fullByteCount, memoryByteCount / max(1, streamCount)))
     }
 
     /// - Parameter meter: Counts a leaf once it is on its way.

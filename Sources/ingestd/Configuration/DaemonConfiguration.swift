@@ -145,7 +145,7 @@ struct DaemonConfiguration: Sendable {
         apiNames = Set(([host, machineName] + names.map(String.init)).map { $0.lowercased() })
         idleTimeout = try values.duration(.idleTimeout, in: .seconds(1)...(.seconds(86_400)))
         uploadLease = try values.duration(.uploadLease, in: .seconds(1)...(.seconds(31_536_000)))
-        maxUploads = try values.integer(.maxUploads, in: 1...256)
+        maxUploads = try values.maxUploads()
         let rate = try values.integer(.requestRate, in: 0...1_000_000)
         requestRate = rate == 0 ? nil : rate
         undoLimit =

@@ -63,10 +63,10 @@ struct Setting: Sendable {
             "Abort a resumable upload, or discard a temporary draft, that receives no data for this long."
     )
     static let maxUploads = Setting(
-        name: "api.max-uploads", defaultValue: "16",
+        name: "api.max-uploads", defaultValue: "auto", previousDefault: "16",
         help: """
-            Maximum concurrent uploads, 1 to 256; further uploads get HTTP 429. Each may use 10
-            MiB of memory.
+            Maximum concurrent uploads, 1 to 256; further uploads get HTTP 429. Each may use 20
+            MiB of memory. auto: one for each 128 MiB of the server's memory, from 16 to 64.
             """)
     static let requestRate = Setting(
         name: "api.request-rate", defaultValue: "0",
@@ -100,17 +100,17 @@ struct Setting: Sendable {
             """)
     static let peerName = Setting(
         name: "peer.name", defaultValue: "",
-        help: "Display name of this peer. Empty: the host name.")
+        help: "Display name of this server. Empty: the host name.")
     static let zone = Setting(
         name: "peer.zone", defaultValue: "",
         help: """
-            Failure domain of this peer, e.g. a rack. Replicas are spread over hosts first, then
+            Failure domain of this server, e.g. a rack. Replicas are spread over hosts first, then
             zones.
             """)
     static let hostTag = Setting(
         name: "peer.host", defaultValue: "",
         help: """
-            Label shared by peers on the same machine. Replicas and voters are spread over hosts.
+            Label shared by servers on the same machine. Replicas and voters are spread over hosts.
             """)
     static let clusterSecret = Setting(
         name: "cluster.secret-file", defaultValue: "",
@@ -123,7 +123,7 @@ struct Setting: Sendable {
         name: "cluster.etcd", defaultValue: "",
         help: """
             Comma-separated client URLs of an external etcd for the cluster log.
-            Empty: the peers manage etcd (init --cluster and --join).
+            Empty: the servers manage etcd (init --cluster and --join).
             """)
     static let etcdAuthority = Setting(
         name: "cluster.etcd-authority", defaultValue: "",
@@ -148,7 +148,7 @@ struct Setting: Sendable {
             """)
     static let etcdClientListen = Setting(
         name: "cluster.etcd-client-listen", defaultValue: "0.0.0.0:9097",
-        help: "Address and port of the managed etcd for client traffic from peers.")
+        help: "Address and port of the managed etcd for client traffic from servers.")
     static let etcdPeerListen = Setting(
         name: "cluster.etcd-peer-listen", defaultValue: "0.0.0.0:9098",
         help: "Address and port of the managed etcd for Raft traffic.")
@@ -157,51 +157,51 @@ struct Setting: Sendable {
         help: "Maximum database size of the managed etcd, 16MiB to 8GiB.")
     static let peerListen = Setting(
         name: "cluster.listen", defaultValue: "0.0.0.0:9096",
-        help: "Address and port for traffic between peers, authenticated by the cluster secret.")
+        help: "Address and port for traffic between servers, authenticated by the cluster secret.")
     static let advertise = Setting(
         name: "cluster.advertise", defaultValue: "",
         help: """
-            HOST:PORT at which other peers reach this peer. Empty: cluster.listen, with the host
+            HOST:PORT at which other servers reach this server. Empty: cluster.listen, with the host
             name in place of 0.0.0.0.
             """)
     static let erasure = Setting(
         name: "cluster.erasure", defaultValue: "", comparedAs: .erasureCode,
         help: """
-            Default erasure code for uploads through this peer, e.g. 4+2. It takes precedence over
+            Default erasure code for uploads through this server, e.g. 4+2. It takes precedence over
             cluster.copies. An existing dataset keeps its redundancy.
             """)
     static let copies = Setting(
         name: "cluster.copies", defaultValue: "auto", previousDefault: "1", comparedAs: .number,
         help: """
-            Default replicas per shard for uploads through this peer. auto: choose replicas or an
+            Default replicas per shard for uploads through this server. auto: choose replicas or an
             erasure code from the servers and disks, so that data survives a failure. With 1,
             losing a disk loses data. An existing dataset keeps its redundancy.
             """)
     static let shardSize = Setting(
         name: "cluster.shard-size", defaultValue: "100MiB",
         help: """
-            Default shard size limit for uploads through this peer, at least 4MiB. A dataset's own
+            Default shard size limit for uploads through this server, at least 4MiB. A dataset's own
             limit takes precedence. Larger shards need fewer flushes, but more space for spools.
             `init --disk` sets 1GiB.
             """)
     static let compress = Setting(
         name: "cluster.compress", defaultValue: "false", comparedAs: .flag,
         help: """
-            Compress new datasets and plain pins that are uploaded through this peer. Needs libzstd.
+            Compress new datasets and plain pins that are uploaded through this server. Needs libzstd.
             An existing dataset keeps its policy.
             """)
     static let failureDomain = Setting(
         name: "cluster.failure-domain", defaultValue: "",
         help: """
             host: the files of a shard need distinct hosts. disk: they need distinct disks, and
-            survive as many hosts and zones as possible. disk applies if some peer sets it and none
-            sets host. Empty: follow the other peers, or else host; disk on a standalone daemon.
+            survive as many hosts and zones as possible. disk applies if some server sets it and none
+            sets host. Empty: follow the other servers, or else host; disk on a standalone daemon.
             """)
     static let refuseWeakerPlacement = Setting(
         name: "cluster.refuse-weaker-placement", defaultValue: "true", previousDefault: "false",
         comparedAs: .flag,
         help: """
-            Refuse an upload through this peer with 507 if, because a server is full, it would not
+            Refuse an upload through this server with 507 if, because a server is full, it would not
             survive the loss of a server or zone. A server that is only down causes no refusal.
             false: accept such an upload, with the protection that still fits.
             """)
@@ -209,36 +209,36 @@ struct Setting: Sendable {
         name: "cluster.unique-names", defaultValue: "true", previousDefault: "false",
         comparedAs: .flag,
         help: """
-            Refuse a request through this peer that would give a dataset a name that another owner
+            Refuse a request through this server that would give a dataset a name that another owner
             has. false: each owner has its own names.
             """)
     static let maxVersion = Setting(
         name: "cluster.max-version", defaultValue: "",
         help: """
-            Highest cluster version that this peer or standalone daemon accepts. Set it to the
+            Highest cluster version that this server or standalone daemon accepts. Set it to the
             active version before an upgrade to keep a downgrade possible; activation cannot be
             undone. Empty: the newest version that this release supports.
             """)
     static let keptCommands = Setting(
         name: "cluster.kept-commands", defaultValue: "10000",
         help: """
-            Log entries retained for lagging peers, up to 256 MiB. A peer that falls further
-            behind fetches a snapshot from another peer.
+            Log entries retained for lagging servers, up to 256 MiB. A server that falls further
+            behind fetches a snapshot from another server.
             """)
     static let gracePeriod = Setting(
         name: "cluster.grace-period", defaultValue: "5m", comparedAs: .duration,
-        help: "How long a peer or disk may be down before its shards are repaired elsewhere.")
+        help: "How long a server or disk may be down before its shards are repaired elsewhere.")
     static let repairRate = Setting(
         name: "cluster.repair-rate", defaultValue: "100MiB",
         help: """
             Maximum bytes per second that each disk moves for repair, rebalancing and conversion,
-            and that this peer moves for compaction and index backfill. Without disks they share one
+            and that this server moves for compaction and index backfill. Without disks they share one
             limit. 0: disabled.
             """)
     static let disks = Setting(
         name: "storage.disks", defaultValue: "",
         help: """
-            Comma-separated absolute paths of this peer's disks, at most 256. Prepare each with
+            Comma-separated absolute paths of this server's disks, at most 256. Prepare each with
             ingestd disks add, which also lists it here. Reloaded when the file changes. Empty:
             shards are stored in the data directory.
             """)
@@ -265,7 +265,7 @@ struct Setting: Sendable {
         help: "Interval between scrubs of all local shards.")
     static let auditRetention = Setting(
         name: "audit.retention", defaultValue: "400d", comparedAs: .duration,
-        help: "How long this peer keeps audit entries.")
+        help: "How long this server keeps audit entries.")
     static let lockLimit = Setting(
         name: "locks.max", defaultValue: "3653d", comparedAs: .duration,
         help: "How far ahead a new lock on a version may end. The default is ten years.")
@@ -279,7 +279,7 @@ struct Setting: Sendable {
         name: "backup.directory", defaultValue: "",
         help: """
             Directory for periodic backups (see ingestd backup), preferably on another disk.
-            Backups contain this peer's private keys. Empty: disabled.
+            Backups contain this server's private keys. Empty: disabled.
             """)
     static let backupInterval = Setting(
         name: "backup.interval", defaultValue: "24h",

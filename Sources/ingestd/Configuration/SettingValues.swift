@@ -70,6 +70,14 @@ struct SettingValues {
     }
 
     /// - Parameter limitByteCount: The memory that the process can have at most.
+    func maxUploads(limitByteCount: Int = MemoryBudget.limitByteCount) throws -> Int {
+        guard text(.maxUploads) == Setting.maxUploads.defaultValue else {
+            return try integer(.maxUploads, in: 1...256)
+        }
+        return min(max(16, limitByteCount / (128 << 20)), 64)
+    }
+
+    /// - Parameter limitByteCount: The memory that the process can have at most.
     func memoryBudget(limitByteCount: Int = MemoryBudget.limitByteCount) throws -> MemoryBudget {
         guard let byteCount = try byteCount(.memory) else {
             return .automatic(limitByteCount: limitByteCount)

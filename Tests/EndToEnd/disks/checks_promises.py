@@ -26,7 +26,7 @@ SHARD_BYTES = 5 * MIB
 SETTINGS = {'INGESTD_STORAGE_HEADROOM': '32MiB', 'INGESTD_TIMERS_CAPACITY': '200ms'}
 LIMITS = 'spool', 'shared', 'no inodes', 'few inodes', 'overfull', 'unequal', 'servers', 'pipes'
 KINDS = 'pipe', 'length', 'streams'
-# The default of `api.max-uploads`.
+# The lowest default of `api.max-uploads`.
 PIPE_COUNT = 16
 # What the file system of a disk needs besides the disk's capacity.
 KEPT_MIB = 64

@@ -120,7 +120,7 @@ def check_config_prints_the_settings_or_what_is_wrong_with_them(bench):
         return done.returncode, done.stdout + done.stderr
 
     status, told = check('storage:\n  capacity: 11MiB\n', '--listen', '127.0.0.1:1')
-    lines = {'storage.capacity: 11MiB', 'peer.name: from environment', 'api.listen: 127.0.0.1:1', 'api.max-uploads: 16'}
+    lines = {'storage.capacity: 11MiB', 'peer.name: from environment', 'api.listen: 127.0.0.1:1', 'api.max-uploads: auto'}
     expect(status == 0 and lines <= set(told.splitlines()), 'of good settings it says %s %s', status, told)
     status, told = check('data:\n  memory: 1MiB\n', '--memory', '192MiB')
     expect(status == 0 and 'data.memory: 192MiB' in told.splitlines(), 'with --memory it says %s %s', status, told)
