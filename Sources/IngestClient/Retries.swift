@@ -70,7 +70,7 @@ package struct Retries: Sendable {
     }
 
     /// Does what does no harm when it is done twice, until it works.
-    mutating func run<Result>(
+    package mutating func run<Result>(
         retrying accepts: (ClientError) -> Bool = { _ in true },
         _ attempt: () async throws -> Result
     ) async throws -> Result {

@@ -183,6 +183,26 @@ def a_follower_outlives_a_restart_and_the_loss_of_its_server(bench):
 
 
 @mark('ci')
+def a_follower_waits_for_its_server_and_its_dataset(bench):
+    with bench.daemon() as daemon:
+        daemon.stop()
+        follower = Client(bench, daemon.api).start('versions', 'feed', '--follow', '--since', '0')
+        try:
+            notice = follower.process.stderr.readline().decode()
+            expect('retrying' in notice, 'without a server, it says %s', notice)
+            daemon.start(f'127.0.0.1:{daemon.api.port}')
+            while 'retrying' in notice:
+                notice = follower.process.stderr.readline().decode()
+            expect("waiting for the dataset 'feed'" in notice, 'without a dataset, it says %s', notice)
+            put(daemon.api, {'1': b'1'}, name='feed', target='/')
+            line = follower.process.stdout.readline()
+            expect(line.startswith(b'1 '), 'it prints %s', line)
+        finally:
+            follower.process.kill()
+            follower.process.communicate()
+
+
+@mark('ci')
 def versions_name_their_authors_and_the_changes_of_a_path(bench):
     with team_daemon(bench) as daemon:
         lab = with_token(daemon, LAB)
@@ -306,6 +326,7 @@ CHECKS = [
     every_written_byte_is_in_the_dataset_or_at_the_source,
     open_young_and_conflicting_files_stay_at_the_source,
     a_follower_outlives_a_restart_and_the_loss_of_its_server,
+    a_follower_waits_for_its_server_and_its_dataset,
     versions_name_their_authors_and_the_changes_of_a_path,
     checkpoints_with_retention_stay_within_their_quota,
     the_examples_of_the_guide_to_feeds_run,

@@ -76,6 +76,21 @@ def test_follow_yields_earlier_and_later_versions(fs, name):
     assert (later.number, later.author) == (4, 'lab')
 
 
+def test_follow_from_the_start_waits_for_the_dataset(fs, name, caplog):
+    def write_once_reported():
+        while not any(name in message for message in caplog.messages) and not has_ended.wait(0.01):
+            pass
+        fsspec.filesystem('ingestd').pipe(f'{name}/first', b'')
+
+    has_ended, writer = threading.Event(), threading.Thread(target=write_once_reported)
+    writer.start()
+    try:
+        assert next(fs.follow(name, since=0)).number == 1
+    finally:
+        has_ended.set()
+        writer.join()
+
+
 def test_follow_raises_for_an_absent_dataset(fs, name):
     with pytest.raises((FileNotFoundError, VersionNotFoundError)):
         next(fs.follow(name))

@@ -194,23 +194,27 @@ class IngestdFileSystem(EditingFileSystem):
     async def _follow(self, dataset: str, since: int | None = None) -> AsyncIterator[Version]:
         """Yields the versions after the number `since`, oldest first, and then each new one. It outlasts any outage.
 
-        Without `since`, it begins after the version that is the newest when the iteration starts.
+        Without `since`, it begins after the version that is the newest when the iteration starts. With `since=0`,
+        it also waits for a dataset that does not exist yet.
         """
         catalog, owner = self._catalog(dataset), {'owner': self.connection.account.owner}
         # A silent server is given up after `timeout`.
         wait = f'{int(min(_POLL_SECONDS, max(1, self.connection.timeout // 2)))}s'
         try:
             last = (await self.connection.get(catalog, owner))['last_version'] if since is None else since
+            reported = None
             while True:
                 request = Request('GET', f'{catalog}/versions', {**owner, 'since': last, 'wait': wait})
                 try:
                     lines = (await self.connection.call(request)).lines()
-                except UnavailableError as error:
-                    if not self.connection.has_responded:
+                except (UnavailableError, VersionNotFoundError) as error:
+                    if isinstance(error, VersionNotFoundError) and last > 0:
                         raise
-                    log.warning('still following %s, after: %s', dataset, error)
+                    if str(error) != reported:
+                        log.warning('still following %s, after: %s', dataset, reported := str(error))
                     await asyncio.sleep(1)
                     continue
+                reported = None
                 for version in map(_version, lines):
                     if version.number > last + 1:
                         log.warning('%s no longer has the versions between %d and %d', dataset, last, version.number)
