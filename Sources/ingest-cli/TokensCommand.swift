@@ -64,8 +64,14 @@ struct TokensCommand: AsyncParsableCommand {
             commandName: "add",
             abstract: "Create a token and print its secret, which is shown only once.",
             discussion: """
+                A token with the scope read can read the datasets of all owners, unless --dataset or \
+                --read-dataset restricts it.
+
                 In a pattern, * also matches /, and a comma is an ordinary character. A token with \
                 only --read-dataset patterns writes nothing. An admin token cannot be restricted.
+
+                Example:
+                  ingest-cli tokens add read,ingest,manage --name lab --dataset 'lab-*' > lab.token
                 """)
 
         @Argument(help: "Comma-separated scopes: read, ingest, import, manage, metrics or admin.")
@@ -118,6 +124,13 @@ struct TokensCommand: AsyncParsableCommand {
             try PrivateAccess.restrictStandardOutput()
             let made = try await service.withClient { try await $0.addToken(query + patterns) }
             try printSecret(of: made, isJSON: service.isJSON)
+            if !name.isEmpty, dataset.isEmpty, readDataset.isEmpty,
+                scopes.split(separator: ",").contains("read")
+            {
+                Console.notify(
+                    "this token can also read the datasets of other owners; to keep teams apart, "
+                        + "create it with --dataset")
+            }
             for (option, given) in [("--dataset", dataset), ("--read-dataset", readDataset)] {
                 given.compactMap { TokenParameters.warning(forPattern: $0, option: option) }
                     .forEach(Console.shared.warn)

@@ -125,9 +125,13 @@ extension UploadContext {
             let found = Predecessor(
                 upload: status.id, shardCount: status.shardsSealed, blocks: blocks,
                 isJoinable: status.waiting == nil)
-            let stored = ByteCountText.text(Int(clamping: status.sealedBytes ?? 0))
+            let sealed = Int(clamping: status.sealedBytes ?? 0)
+            let stored =
+                sealed == 0
+                ? "it has no complete shard, so its data is sent again"
+                : "\(ByteCountText.text(sealed)) are stored"
             let verb = isRerun && found.isJoinable ? "resuming" : "continuing"
-            notify("\(verb) upload \(status.id) through \(client.address); \(stored) are stored")
+            notify("\(verb) upload \(status.id) through \(client.address); \(stored)")
             return found
         }
     }

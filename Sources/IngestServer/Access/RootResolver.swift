@@ -157,17 +157,19 @@ extension Problem {
                 "'\(reference.prefix(255))' is not a CID and names no dataset\(owned); "
                     + "`ingest-cli dataset ls` lists the datasets")
         case .unknownVersion(let name, let selector):
+            let listing = "`ingest-cli versions` lists the versions"
             let missing =
                 switch selector {
                 case .latest:
-                    "no version, but it may have a draft to commit (`ingest-cli draft ls`)"
-                case .number(let number): "no version \(number)"
-                case .tag(let tag): "no version with the tag '\(tag)'"
+                    "no version. If it was written through S3, run `ingest-cli commit \(name)`; "
+                        + "`ingest-cli draft ls` lists its drafts"
+                case .number(let number): "no version \(number); \(listing)"
+                case .tag(let tag): "no version with the tag '\(tag)'; \(listing)"
                 }
             self.init(
                 .pinNotFound,
-                "the dataset '\(name)' has \(missing); `ingest-cli versions` lists the versions, and "
-                    + "`ingest-cli dataset restore` undoes a removal")
+                "the dataset '\(name)' has \(missing), and `ingest-cli dataset restore` undoes a removal"
+            )
         case .severalOwners(let name, let owners):
             self.init(
                 .ambiguousReference,

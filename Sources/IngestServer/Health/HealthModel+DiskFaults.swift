@@ -104,7 +104,8 @@ extension HealthModel {
         guard !observed.irreplaceable.contains(disk.peer) else {
             return (start + Self.lossRemedy, nil)
         }
-        let replacement = "mount a new disk at its path and run `ingestd disks add` there"
+        let replacement =
+            "mount a new disk at its path and run `ingestd disks add --data DIR PATH` on that server"
         if observed.drained.contains(disk.peer) {
             let advice =
                 disk.isDraining

@@ -16,8 +16,7 @@ struct RefusalDetails: Sendable {
             await isAdmin(actor)
         {
             problem.message +=
-                ". Its owner is '\(owner)': select that with --owner or ?owner=, for example to "
-                + "change the owner with `ingest-cli dataset transfer`"
+                ". Its owner is '\(owner)'; to change that, run `ingest-cli dataset transfer`"
         }
         return problem
     }

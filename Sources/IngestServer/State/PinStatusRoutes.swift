@@ -76,7 +76,7 @@ struct PinStatusRoutes: Sendable {
         }
         if let info { return info }
         guard !isWanted else {
-            throw Problem(.pinNotFound, "\(cid) is not pinned; GET /pins lists the pins")
+            throw Problem(.pinNotFound, "\(cid) is not pinned; `ingest-cli pin ls` lists the pins")
         }
         let states = names.map { name in
             (

@@ -75,7 +75,8 @@ struct ShardRoutes: Sendable {
         let table = try await views.open(query, for: call).shardTable(
             of: cid, from: query.from, limit: query.limit)
         guard let table else {
-            throw Problem(.pinNotFound, "\(cid) is not a pinned root; GET /pins lists the roots")
+            throw Problem(
+                .pinNotFound, "\(cid) is not a pinned root; `ingest-cli pin ls` lists the roots")
         }
         return table
     }
@@ -84,7 +85,8 @@ struct ShardRoutes: Sendable {
         let cid = try call.cid()
         let version = try await namedVersion(call)
         guard let receipt = try await receipts.receipt(of: cid, naming: version) else {
-            throw Problem(.pinNotFound, "\(cid) is not a pinned root; GET /pins lists the roots")
+            throw Problem(
+                .pinNotFound, "\(cid) is not a pinned root; `ingest-cli pin ls` lists the roots")
         }
         return .text(receipt.text)
     }

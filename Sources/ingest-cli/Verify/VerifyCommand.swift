@@ -50,6 +50,10 @@ struct VerifyCommand: AsyncParsableCommand {
         try await service.withClient { client in
             guard let root else { return try await verifyAll(client) }
             try await verify(try await resolve(root, client), named: root, client)
+            // Only a hint: a CID or a version is not the name of a dataset.
+            let entry = try? await client.catalogEntry(
+                DatasetAddress(root, owner: rootOptions.owner))
+            DraftNotice.show(entry?.drafts, of: entry?.name, advice: "they were not verified")
         }
     }
 

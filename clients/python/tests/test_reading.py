@@ -186,3 +186,12 @@ def test_an_asynchronous_instance_serves_several_loops(name):
         return transaction.version, len(await fs._ls(name))
 
     assert [asyncio.run(append(text)) for text in 'ab'] == [(1, 20), (2, 40)]
+
+
+@pytest.mark.filterwarnings('error')
+def test_a_read_warns_of_uncommitted_s3_objects(fs, name, team):
+    fs.pipe(f'{name}/file', b'old')
+    team('PUT', f'/add/{name}/file?draft=s3', b'new')
+    with pytest.warns(UserWarning, match=f'ingest-cli commit {name}'):
+        assert fs.cat_file(f'{name}/file') == b'old'
+    assert fs.cat_file(f'{name}@latest/file') == b'old'

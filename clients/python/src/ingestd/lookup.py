@@ -5,6 +5,7 @@ import dataclasses
 import errno
 import os
 import posixpath
+import warnings
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any, TypeVar
 
@@ -165,6 +166,12 @@ class Lookup:
             raise self._connection.seen.explain(path, error) from None
         if 'name' in found:
             self._connection.seen.names.add(found['name'])
+        if found.get('incomplete'):
+            warnings.warn(
+                f"'{found['name']}' has uncommitted S3 objects, which its newest version lacks; run `ingest-cli "
+                f"commit {found['name']}` first, or read {found['name']}@latest to ignore them",
+                stacklevel=1,
+            )
         tree = Tree(found.get('name', ''), found['root'], found.get('version'), found.get('owner'))
         return tree, join(found['path'], rest)
 
