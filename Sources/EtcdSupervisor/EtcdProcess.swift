@@ -288,12 +288,12 @@ package enum EtcdProcessError: Error, CustomStringConvertible {
         case .othersAgree(let member):
             """
             the cluster still has quorum: the etcd member at \(member) has a leader. Start this \
-            peer to rejoin it, or stop all other peers before recovering from this one
+            server to rejoin it, or stop all other servers before recovering from this one
             """
         case .noData(let directory):
             """
-            no etcd data in \(directory): this peer was not a voter. Recover on a voter or, if \
-            none is left, add --from-state to recover from this peer's applied state
+            no etcd data in \(directory): this server was not a voter. Recover on a voter or, if \
+            none is left, add --from-state to recover from this server's applied state
             """
         case .didNotStart(let words, let startedEmpty):
             "etcd did not start: \(words)"
@@ -301,7 +301,7 @@ package enum EtcdProcessError: Error, CustomStringConvertible {
                     ? ""
                     : """
                     . Fix this error and retry. If the etcd data is unusable, recover on another \
-                    voter or, if none is left, add --from-state to recover from this peer's \
+                    voter or, if none is left, add --from-state to recover from this server's \
                     applied state
                     """)
         }

@@ -50,7 +50,7 @@ extension ManagedEtcd {
             case false?: return
             case true?:
                 silentCount = 0
-                log.debug("another process holds this peer's lease; delaying the start of etcd")
+                log.debug("another process holds this server's lease; delaying the start of etcd")
             case nil: silentCount += 1
             }
             guard silentCount < silentLimit else { return }
@@ -82,11 +82,11 @@ extension ManagedEtcd {
         if try settings.hasData {
             try await runMember(.again)
             if !Task.isCancelled, await isGone() {
-                log.notice("this peer is no longer a voter; removing its etcd data")
+                log.notice("this server is no longer a voter; removing its etcd data")
                 try settings.removeData()
             } else if !Task.isCancelled, settings.hasLostEntries {
                 // Only a leader can have sent the position, so the other voters have quorum.
-                log.warning("this peer's etcd data was rolled back; rejoining as a new member")
+                log.warning("this server's etcd data was rolled back; rejoining as a new member")
                 try settings.setDataAside()
             }
         } else if isFirst {
@@ -142,7 +142,7 @@ extension ManagedEtcd {
             else { return }
             guard own.name.isEmpty else {
                 // A member that has voted must not come back with nothing: it could vote twice.
-                log.warning("this peer's etcd data is missing; rejoining as a new member")
+                log.warning("this server's etcd data is missing; rejoining as a new member")
                 try await client.remove(own.id)
                 return
             }

@@ -85,7 +85,7 @@ extension ManagedEtcd {
             try await runFormer(former, startingWithin: Self.salvageTimeout, replay)
         } catch  where !(error is StateStoreError) && !Task.isCancelled {
             log.warning(
-                "cannot read this peer's etcd; using its state and root records",
+                "cannot read this server's etcd; using its state and root records",
                 metadata: ["cause": "\(Self.cause(of: error))"])
         }
         try former.setDataAside()

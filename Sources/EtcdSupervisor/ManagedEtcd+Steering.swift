@@ -50,8 +50,8 @@ extension ManagedEtcd {
                 log.log(
                     level: lookCount == 0 ? .notice : .warning,
                     """
-                    this peer was removed from the cluster but remains a voter until the others \
-                    have quorum without it; start or remove the peers that are down
+                    this server was removed from the cluster but remains a voter until the others \
+                    have quorum without it; start or remove the servers that are down
                     """)
             }
             lookCount += 1
@@ -188,7 +188,7 @@ extension ManagedEtcd {
         let timeout = timers.learnerTimeout + transfer
         if learners.observe(learner, responds: responds, at: .now, timeout: timeout) {
             log.warning(
-                "etcd learner timed out; check that peer's log, etcd version and firewall",
+                "etcd learner timed out; check that server's log, etcd version and firewall",
                 metadata: ["member": "\(learners.timedOutURLs.joined())"])
         }
     }

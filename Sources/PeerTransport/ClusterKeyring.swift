@@ -121,10 +121,10 @@ package enum RotationError: Error, Equatable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .rotationInProgress(let other):
-            "this peer already trusts a second secret (\(other)); finish or cancel that rotation "
+            "this server already trusts a second secret (\(other)); finish or cancel that rotation "
                 + "with `ingestd secret drop`, and then add this secret"
         case .notAdded(let secret):
-            "this peer does not trust the secret \(secret); check the file, and run "
+            "this server does not trust the secret \(secret); check the file, and run "
                 + "`ingestd secret add` with it on every server first"
         }
     }

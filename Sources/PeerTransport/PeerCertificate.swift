@@ -18,27 +18,27 @@ package enum PeerCertificateError: Error, Equatable, Sendable, CustomStringConve
         switch self {
         case .malformed(let finding):
             """
-            cannot parse the remote certificate (\(finding)); check that the address is a peer's \
+            cannot parse the remote certificate (\(finding)); check that the address is a server's \
             cluster port
             """
         case .noProof:
             """
-            the remote certificate contains no peer ID; check that the address is a peer's \
+            the remote certificate contains no peer ID; check that the address is a server's \
             cluster port
             """
         case .malformedProof(let finding):
             """
-            the peer key in the remote certificate is malformed (\(finding)); restart that peer \
+            the peer key in the remote certificate is malformed (\(finding)); restart that server \
             to generate a new certificate
             """
         case .unsupportedKey:
             """
             the peer key in the remote certificate is not an Ed25519 key; create an identity for \
-            that peer with ingestd init
+            that server with ingestd init
             """
         case .wrongSignature(let peer):
             """
-            the remote certificate claims to be peer \(peer) but lacks that peer's signature; \
+            the remote certificate claims to be server \(peer) but lacks that server's signature; \
             the cluster secret may be compromised and should be replaced
             """
         }

@@ -10,7 +10,7 @@ enum ServerIdentityCheck {
     struct Mismatch: Error, CustomStringConvertible {
         let found: PeerID
 
-        var description: String { "its address now belongs to peer \(found)" }
+        var description: String { "its address now belongs to server \(found)" }
     }
 
     /// Throws unless the server's certificate proves `peer`. Call it on the event loop.

@@ -51,12 +51,12 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
                 + "\(from); check whether it took effect before retrying"
         case .alreadyApplied(let index): "log index \(index) was already applied"
         // `Problem.namingDisks` relies on the wording "peer ID" in all messages.
-        case .unknownPeer(let peer): "peer \(peer) is not a member of the cluster"
+        case .unknownPeer(let peer): "server \(peer) is not a member of the cluster"
         case .storageDiffers(let peer, let known, let given):
-            "peer \(peer) is registered with storage \(known), but this is storage \(given); restore "
+            "server \(peer) is registered with storage \(known), but this is storage \(given); restore "
                 + "the original data directory, or discard its replicas with --replace-storage"
         case .peerHoldsShards(let peer, let copies, let reserved):
-            "peer \(peer) still has shards (\(copies)) or reserved bytes (\(reserved)); drain it "
+            "server \(peer) still has shards (\(copies)) or reserved bytes (\(reserved)); drain it "
                 + "first, or accept the loss of its replicas"
         case .noSpace, .tooLittleRoom, .noSpaceToExtend, .weakerPlacement: spaceDescription
         case .uploadExists, .unknownUpload, .uploadEnded, .uploadRenewed: uploadDescription
@@ -71,10 +71,10 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
             "this token is not the sole owner of \(root), so it can only add replicas or "
                 + "extend the lifetime; use an admin token for other changes"
         case .tooFewEligiblePeers(let found, let required):
-            "\(required) replicas need \(required) peers, but this pin can use only \(found); "
-                + "add peers, extend its allocations or lower the replication factor"
+            "\(required) replicas need \(required) servers, but this pin can use only \(found); "
+                + "add servers, extend its allocations or lower the replication factor"
         case .tooFewHosts(let found, let required):
-            "\(required) fragments need \(required) distinct hosts, found \(found); add peers on "
+            "\(required) fragments need \(required) distinct hosts, found \(found); add servers on "
                 + "other hosts, extend the allocations, or choose a redundancy that fits with "
                 + "--copies auto"
         case .tooFewDisks(let found, let required):
@@ -125,7 +125,7 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
                 neededByteCount: needed, copies: copies, freeByteCount: free
             ).description
         case .noSpaceToExtend(let peer, let needed, let free):
-            "peer \(peer) has \(ByteCountText.text(free)) free, but the shard needs "
+            "server \(peer) has \(ByteCountText.text(free)) free, but the shard needs "
                 + "\(ByteCountText.text(needed)) more; delete data, or add a server or a disk"
         case .weakerPlacement:
             "for lack of space, the data would not survive the loss of a server or zone; delete "
@@ -150,15 +150,15 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
     private var receiptDescription: String {
         switch self {
         case .receiptFromStranger(let peer):
-            "peer \(peer) is not allocated to this shard; send the shard to its allocated peers"
-        case .receiptTwice(let peer): "peer \(peer) returned more than one receipt"
+            "server \(peer) is not allocated to this shard; send the shard to its allocated servers"
+        case .receiptTwice(let peer): "server \(peer) returned more than one receipt"
         case .receiptOutdated(let peer, let generation, let dropped):
-            "the receipt from peer \(peer) has generation \(generation), but that replica was "
+            "the receipt from server \(peer) has generation \(generation), but that replica was "
                 + "deleted at generation \(dropped); resend the shard"
         case .receiptSize(let peer, let count, let expected):
-            "peer \(peer) stored \(count) of the shard's \(expected) bytes; resend the shard"
+            "server \(peer) stored \(count) of the shard's \(expected) bytes; resend the shard"
         case .tooFewReceipts(let found, let required):
-            "only \(found) of \(required) required shard files are stored; send the shard to more peers"
+            "only \(found) of \(required) required shard files are stored; send the shard to more servers"
         default: preconditionFailure("no refusal for a receipt")
         }
     }

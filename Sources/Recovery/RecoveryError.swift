@@ -20,14 +20,14 @@ package enum RecoveryError: Error, CustomStringConvertible {
         case .emptyState(let path):
             """
             the state in \(path) is missing or empty, so the recovered cluster would have no pins; \
-            recover on a peer that has a state, or use --from-disks, with --from-backup BACKUP if \
+            recover on a server that has a state, or use --from-disks, with --from-backup BACKUP if \
             you have one
             """
         case .emptyBackup(let path):
             "\(path) contains no state; use a directory created by `ingestd backup` on a member"
         case .notAMember(let peer, let backup):
             """
-            the state in \(backup) does not list this peer (\(peer)); recover on a peer that was a \
+            the state in \(backup) does not list this server (\(peer)); recover on a server that was a \
             member of that cluster when the backup was taken
             """
         case .newerState(let path, let index, let backupIndex):
@@ -42,7 +42,7 @@ package enum RecoveryError: Error, CustomStringConvertible {
         case .nothingFound:
             "the disks have no records, so the recovered cluster would be empty; check that they are "
                 + "mounted and listed in storage.disks"
-        case .stillRunning(let peer): "peer \(peer) is still running; stop all peers first"
+        case .stillRunning(let peer): "server \(peer) is still running; stop all servers first"
         case .collectedShards(let path):
             "\(path) has shard files, which only a daemon without disks can take over; collect them "
                 + "in a new data directory"

@@ -141,8 +141,8 @@ package struct IdentityInUse: Error, CustomStringConvertible {
 
     package var description: String {
         """
-        another process has the identity of peer \(peer): its data directory was copied, or is used on \
-        two machines; stop one of them, and create new peers with ingestd init. To keep the \
+        another process has the identity of server \(peer): its data directory was copied, or is used on \
+        two machines; stop one of them, and create new servers with ingestd init. To keep the \
         copy instead of the original, first remove the copy's etcd directory: its Raft state \
         is stale
         """

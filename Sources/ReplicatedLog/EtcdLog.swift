@@ -243,7 +243,7 @@ package final class EtcdLog: ClusterLog {
             let generation = result.ranges.last??.keyValues.first?.value
             if let own = leases.first, generation == self.known.withLock({ $0?.generation }) {
                 let held = result.ranges.dropFirst().first??.keyValues.first?.lease
-                let late = LogRefusal.late(cause: "the peer that forwarded it was interrupted")
+                let late = LogRefusal.late(cause: "the server that forwarded it was interrupted")
                 throw LogError.refused(proposal.requestID, held == own.lease ? late : .leaseChanged)
             }
             throw EtcdError.unreachable(cause: "the etcd member holds a different log history")
@@ -391,7 +391,7 @@ package final class EtcdLog: ClusterLog {
         (error as? EtcdError)?.description ?? String(describing: error)
     }
 
-    private static let closedCause = "this peer stopped applying commands"
+    private static let closedCause = "this server stopped applying commands"
 }
 
 /// The log cannot go on from a state: commands between the two are forgotten.
@@ -401,8 +401,8 @@ package struct LogBeginsLater: Error, CustomStringConvertible {
 
     package var description: String {
         """
-        the log is trimmed through index \(first), but this peer has only applied index \
-        \(applied), so recovery would skip commands; recover with --from-state on the peer with \
+        the log is trimmed through index \(first), but this server has only applied index \
+        \(applied), so recovery would skip commands; recover with --from-state on the server with \
         the highest applied index (see ingestd state check)
         """
     }

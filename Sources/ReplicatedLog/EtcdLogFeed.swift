@@ -82,7 +82,7 @@ final class EtcdLogFeed: Sendable {
         return (entries, wait)
     }
 
-    func close() { finish(.closed(cause: "this peer stopped applying commands")) }
+    func close() { finish(.closed(cause: "this server stopped applying commands")) }
 
     private func finish(_ end: LogError) {
         let (task, taker, reader) = state.withLock {

@@ -53,11 +53,12 @@ package final class LogArchive: StateHistory {
                         return try await fetchSnapshot(of: peer, at: sign.address)
                     } catch let error as PeerError {
                         log.warning(
-                            "cannot fetch a state snapshot from a peer",
+                            "cannot fetch a state snapshot from a server",
                             metadata: ["error": "\(error)"])
                     }
                 }
-                log.warning("this peer needs a state snapshot, but no other peer can provide one")
+                log.warning(
+                    "this server needs a state snapshot, but no other server can provide one")
             } catch let error as LogError where error.isPassing {
                 log.warning("waiting for the cluster log", metadata: ["cause": "\(error)"])
             }

@@ -193,7 +193,7 @@ package actor PinsetDriver: ReplicatedState {
         try syncIfDeferred()
         _ = published.update { exchange(&$0.state, with: snapshot) }
         logger.notice(
-            "installed a state snapshot from another peer",
+            "installed a state snapshot from another server",
             metadata: ["index": "\(snapshot.appliedIndex)"])
         pending.settle(applied: snapshot.appliedIndex) { snapshot.settledAnswer(to: $0) }
         for inbox in inboxes { inbox.wakeForEverything() }

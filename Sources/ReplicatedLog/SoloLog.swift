@@ -125,7 +125,7 @@ package final class SoloLog: ClusterLog {
         for one in waiting { one.resolve(.failure(.closed(cause: Self.closedCause))) }
     }
 
-    private static let closedCause = "this peer stopped applying commands"
+    private static let closedCause = "this server stopped applying commands"
 }
 
 extension SoloLog.Queue {

@@ -86,16 +86,16 @@ package enum StateAuditError: Error, CustomStringConvertible {
         switch self {
         case .overfull(let peer, let index, let level, let capacity):
             """
-            the command at log index \(index) raised the used and reserved space of peer \(peer) \
+            the command at log index \(index) raised the used and reserved space of server \(peer) \
             to \(level) bytes, above its capacity of \(capacity) and its reserve
             """
         case .unsound(let finding): "the state is inconsistent: \(finding)"
         case .unloadableSnapshot(let cause):
-            "the state does not load from its own snapshot, so no peer could fetch it: \(cause)"
+            "the state does not load from its own snapshot, so no server could fetch it: \(cause)"
         case .differs(let saved, let replayed):
             """
             the saved state (log index \(saved)) differs from the replay of its archive (log \
-            index \(replayed)); replace it with another peer's state (ingestd state cleanup)
+            index \(replayed)); replace it with another server's state (ingestd state cleanup)
             """
         }
     }

@@ -52,8 +52,8 @@ package enum StateReplayError: Error, Equatable, Sendable, CustomStringConvertib
         switch self {
         case .trimmed(let index):
             """
-            this peer has discarded the history through log index \(index) and has no usable snapshot; \
-            try another peer
+            this server has discarded the history through log index \(index) and has no usable snapshot; \
+            try another server
             """
         case .undecodable(let index, let cause):
             "the archived command at log index \(index) cannot be read: \(cause)"

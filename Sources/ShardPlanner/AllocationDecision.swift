@@ -67,8 +67,8 @@ package enum Verdict: Equatable, Sendable, CustomStringConvertible {
         case .zoneUsed(let zone): zone.map { "zone \($0) already used" } ?? "zone already used"
         case .hostUsed(let host): host.map { "host \($0) already used" } ?? "host already used"
         case .fuller(let fill, let last):
-            "fuller: \(Self.percent(fill)) with this shard, against \(Self.percent(last)) on the last chosen peer"
-        case .tieLost: "as full as the last chosen peer; lost the tie-break"
+            "fuller: \(Self.percent(fill)) with this shard, against \(Self.percent(last)) on the last chosen server"
+        case .tieLost: "as full as the last chosen server; lost the tie-break"
         case .outsideSet: "not in the set of disks chosen for this shard"
         case .outsideShares: "not needed: the chosen disks leave more space for later shards"
         }

@@ -295,12 +295,12 @@ package enum RootReceiptError: Error, Equatable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .notAReceipt: "the receipt is malformed or has been modified"
-        case .unsigned: "the receipt is not signed by every listed peer"
-        case .withoutHolder(let number): "the receipt lists no peer for shard \(number)"
+        case .unsigned: "the receipt is not signed by every listed server"
+        case .withoutHolder(let number): "the receipt lists no server for shard \(number)"
         case .tooFewFragments(let number):
             "the receipt lists too few fragments to restore shard \(number)"
         case .otherShards: "the receipt's shards do not match its cluster DAG"
-        case .badSignature(let peer): "the signature of peer \(peer) is invalid"
+        case .badSignature(let peer): "the signature of server \(peer) is invalid"
         }
     }
 }

@@ -56,7 +56,7 @@ enum Backup {
         guard let path = own.last?.path, peers == nil || own.count == 1 else {
             if newest.isEmpty { return folder }
             throw ValidationError(
-                "\(folder) has backups of other or several peers; name one of this peer. The newest are "
+                "\(folder) has backups of other or several servers; name one of this server. The newest are "
                     + newest.values.map(\.path).sorted().joined(separator: ", "))
         }
         print("using the backup \(path)")

@@ -12,11 +12,11 @@ import ShardStorage
 struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup",
-        abstract: "Copy this peer's identity, secrets, settings and state to a new directory.",
+        abstract: "Copy this server's identity, secrets, settings and state to a new directory.",
         discussion: """
             The daemon may be running. The backup contains no shards. It includes the files \
             created by `init --tls`, but no other certificate or token files. Keep it private: \
-            anyone who can read it can impersonate this peer.
+            anyone who can read it can impersonate this server.
 
             Example:
               ingestd backup --data /var/lib/ingestd /backups/monday
@@ -48,11 +48,11 @@ struct RestoreCommand: AsyncParsableCommand {
         abstract: "Restore the files that a data directory is missing from a backup.",
         discussion: """
             Stop the daemon first. Existing files are never overwritten. The default redundancy is \
-            the one that the disks have recorded, if that differs from the backup's. A cluster peer gets its \
-            state from the other peers when it starts. If no peer has a state, continue with \
+            the one that the disks have recorded, if that differs from the backup's. A cluster server gets its \
+            state from the other servers when it starts. If no server has a state, continue with \
             `ingestd recover --from-disks`.
 
-            A standalone peer gets the backup's state, updated with any newer root records on \
+            A standalone server gets the backup's state, updated with any newer root records on \
             disk. The output lists each pin and token that was recovered, revived, deleted or lost. \
             Tokens return to their state in the backup, except those that the file revoked-tokens \
             lists. An elapsed expiry is discarded, and the daemon deletes no file by itself until \
@@ -71,7 +71,7 @@ struct RestoreCommand: AsyncParsableCommand {
 
     @Option(
         help:
-            "Peer address (HOST:PORT) to join, if none of the peers in the backup is reachable."
+            "Peer address (HOST:PORT) to join, if none of the servers in the backup is reachable."
     )
     var join: String?
 
@@ -93,7 +93,7 @@ struct RestoreCommand: AsyncParsableCommand {
             try PeerIdentity.load(from: directory).peer != saved.peer
         {
             throw ValidationError(
-                "\(directory) belongs to a different peer than the backup; restore into another directory"
+                "\(directory) belongs to a different server than the backup; restore into another directory"
             )
         }
         func restore(_ name: String) throws {
@@ -136,10 +136,10 @@ struct RestoreCommand: AsyncParsableCommand {
         if configuration.cluster != nil {
             try listDisks()
             print(
-                "pins and cluster-wide tokens were not restored: this peer gets them from the cluster"
+                "pins and cluster-wide tokens were not restored: this server gets them from the cluster"
             )
             print(
-                "if every peer has lost its state, follow \"Recover in place\" in the manual: ingestd "
+                "if every server has lost its state, follow \"Recover in place\" in the manual: ingestd "
                     + "recover --from-disks, with the surveys of all other servers and --from-backup \(folder)"
             )
         } else if try StateFiles(in: directory).loadUsableIndex(report: { print($0) }) == nil {

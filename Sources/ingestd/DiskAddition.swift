@@ -98,7 +98,7 @@ struct DiskAddition {
             label = DiskLabel(
                 id: found.id, storageID: found.storageID, cluster: owner.cluster, owner: owner.peer,
                 epoch: found.epoch + (isOwn ? 0 : 1))
-            report = "\(label.id), " + (isOwn ? "added again" : "moved from peer \(found.owner)")
+            report = "\(label.id), " + (isOwn ? "added again" : "moved from server \(found.owner)")
         } else if try FileSystem.loadStatus(path + "/" + PeerIdentity.fileName) != nil {
             lock = try Self.lock(path)
             let daemon = try MergedDaemon(at: path, into: owner)

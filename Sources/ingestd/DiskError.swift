@@ -39,7 +39,7 @@ enum DiskError: Error, CustomStringConvertible {
                 + "e.g. chown ingestd: \(path)"
         case .overlaps(let path, let other):
             "\(path) overlaps \(other); disks and data directories must be separate directories"
-        case .alreadyListed(let path): "\(path) is already a disk of this peer"
+        case .alreadyListed(let path): "\(path) is already a disk of this server"
         case .inUse(let path, let cause):
             "cannot add \(path), because a running daemon has it open: \(cause)"
         case .sameDisk(let path, let other):
@@ -57,7 +57,7 @@ enum DiskError: Error, CustomStringConvertible {
             "\(path) is a disk of another cluster (\(label.cluster)); if that cluster is lost, follow "
                 + "\"Recover in place\" in the manual; to discard its data, empty the disk"
         case .otherOwner(let path, let owner):
-            "\(path) is a disk of peer \(owner); to move it here, run: ingestd disks add \(path)"
+            "\(path) is a disk of server \(owner); to move it here, run: ingestd disks add \(path)"
         case .missing(let path):
             "\(path) has no \(DiskLabel.fileName); mount the disk, prepare a new one with ingestd "
                 + "disks add, or delete the path from storage.disks"
@@ -66,10 +66,10 @@ enum DiskError: Error, CustomStringConvertible {
                 + "its datasets with ingest-cli mirror"
         case .oldVersion(let path, let version):
             "the daemon of \(path) stopped at cluster version \(version), and disks need version "
-                + "4; upgrade every peer, run this one until the version is active, then retry"
+                + "4; upgrade every server, run this one until the version is active, then retry"
         case .storesNoShards(let path):
             "\(path) is a data directory without shards; add the disks of its daemon instead, "
-                + "then remove that peer with ingest-cli peers rm"
+                + "then remove that server with ingest-cli peers rm"
         case .notInEnvironment(let path):
             "\(Setting.disks.variable) overrides the configuration file and does not list "
                 + "\(path); add it there, retry, and restart the daemon"

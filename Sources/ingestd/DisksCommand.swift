@@ -7,7 +7,7 @@ import PosixIO
 struct DisksCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "disks",
-        abstract: "Prepare this peer's disks.",
+        abstract: "Prepare this server's disks.",
         discussion: """
             List, drain and remove disks with `ingest-cli disks`.
 
@@ -19,10 +19,10 @@ struct DisksCommand: AsyncParsableCommand {
     struct Add: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "add",
-            abstract: "Add disks to this peer, also while its daemon runs.",
+            abstract: "Add disks to this server, also while its daemon runs.",
             discussion: """
                 Writes disk.id in each directory and lists it in storage.disks. A directory may be \
-                empty, a disk of another peer of this cluster, or the data directory of a stopped \
+                empty, a disk of another server of this cluster, or the data directory of a stopped \
                 member, whose daemon then no longer starts. Existing shards stay in place.
 
                 A disk at the path of a failed one replaces it: the daemon rebuilds the failed \

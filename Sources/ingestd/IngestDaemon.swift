@@ -80,7 +80,7 @@ struct RunCommand: AsyncParsableCommand {
 
     @Flag(
         help:
-            "Start with a replacement disk and mark this peer's previous replicas as lost."
+            "Start with a replacement disk and mark this server's previous replicas as lost."
     )
     var replaceStorage = false
 

@@ -20,7 +20,8 @@ extension InitCommand {
         if let (peers, secret) = environment.cluster {
             guard !values.text(.advertise).isEmpty else {
                 throw ValidationError(
-                    "INGESTD_INIT_PEERS requires INGESTD_CLUSTER_ADVERTISE, this peer's HOST:PORT")
+                    "INGESTD_INIT_PEERS requires INGESTD_CLUSTER_ADVERTISE, this server's HOST:PORT"
+                )
             }
             membership = try await findCluster(
                 own: values.text(.advertise), peers: peers, secret: secret,
@@ -46,7 +47,7 @@ extension InitCommand {
                     try info.check(cluster: secret.named(by: info).fingerprint, now: .wallClock())
                     members[address] = info
                 } catch {
-                    log.notice("peer is not available", metadata: ["error": "\(error)"])
+                    log.notice("server is not available", metadata: ["error": "\(error)"])
                 }
             }
             switch BootstrapPlan(
@@ -61,7 +62,7 @@ extension InitCommand {
                 )
             case .wait(let missing):
                 log.notice(
-                    "waiting for all initial peers before creating a cluster",
+                    "waiting for all initial servers before creating a cluster",
                     metadata: ["peers": "\(missing.joined(separator: ","))"])
                 return nil
             }

@@ -29,7 +29,7 @@ struct InitCommand: AsyncParsableCommand {
 
     @OptionGroup var data: DataOption
 
-    @Flag(help: "Create a cluster with this peer as its first member.")
+    @Flag(help: "Create a cluster with this server as its first member.")
     var cluster = false
 
     @Option(help: "Join a cluster through a member's peer address, HOST:PORT.")
@@ -59,18 +59,18 @@ struct InitCommand: AsyncParsableCommand {
     @Flag(
         help: """
             Replace a lost data directory: take over the disks with their data and default \
-            redundancy. With --join, the new peer takes the place of their former one. Otherwise, run \
+            redundancy. With --join, the new server takes the place of their former one. Otherwise, run \
             `ingestd recover` next. With --cluster, the secret can be a new one.
             """)
     var adopt = false
 
-    @Option(help: "Display name of this peer. Default: the host name.")
+    @Option(help: "Display name of this server. Default: the host name.")
     var name: String?
 
-    @Option(help: "Label of this peer's server. Default: the host name.")
+    @Option(help: "Label of this server's machine. Default: the host name.")
     var host: String?
 
-    @Option(help: "Failure domain of this peer, e.g. a rack.")
+    @Option(help: "Failure domain of this server, e.g. a rack.")
     var zone: String?
 
     @Option(
@@ -367,7 +367,7 @@ extension InitCommand {
             if defaults[Setting.failureDomain.name] == nil, !disks.isEmpty {
                 print(
                     "note: this cluster's failure domain is host, so a shard has at most one file "
-                        + "on this peer; see cluster.failure-domain")
+                        + "on this server; see cluster.failure-domain")
             }
         }
         return (secret, file, defaults)

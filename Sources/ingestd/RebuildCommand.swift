@@ -10,7 +10,7 @@ import ShardStorage
 struct RebuildCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rebuild",
-        abstract: "Rebuild a standalone peer's lost state from its root records and shards.",
+        abstract: "Rebuild a standalone server's lost state from its root records and shards.",
         discussion: """
             Stop the daemon first. An existing state is moved to former-state-N in the data \
             directory. The output lists each pin that was recovered, revived or lost. An elapsed \
@@ -22,13 +22,13 @@ struct RebuildCommand: AsyncParsableCommand {
 
             Tokens created with `ingest-cli tokens add`, open uploads, the upload history and \
             read-only mode are lost. If you have a backup, use `ingestd restore`, which keeps \
-            tokens. On a cluster peer, use `ingestd state cleanup`.
+            tokens. On a cluster server, use `ingestd state cleanup`.
 
             Shards on disks stay in place. If the whole data directory is lost, name each remaining \
             disk with --disk; the command then creates the directory.
 
             To recover a cluster, use `ingestd recover`. To turn its roots into a standalone daemon \
-            instead, copy shards, roots and journal from each peer to collected/PEER in a new data \
+            instead, copy shards, roots and journal from each server to collected/PEER in a new data \
             directory first. Of several replicas, an intact one is kept. Erasure-coded shards are \
             decoded from their fragments.
 

@@ -163,7 +163,7 @@ enum RebuildDiskError: Error, CustomStringConvertible {
         case .noLabel(let path):
             "\(path) has no \(DiskLabel.fileName); mount the disk, or omit it if it is lost"
         case .ofCluster(let path):
-            "\(path) is a disk of a cluster; add it to a peer with ingestd disks add, or recover the "
+            "\(path) is a disk of a cluster; add it to a server with ingestd disks add, or recover the "
                 + "cluster with ingestd init --adopt --cluster --secret-file FILE"
         case .severalDaemons(let ids):
             "the disks and the data directory have data of different daemons "

@@ -12,7 +12,7 @@ struct RecoverCommand: AsyncParsableCommand {
         commandName: "recover",
         abstract: "Recover a cluster or a daemon that has permanently lost its state or quorum.",
         discussion: """
-            Stop all peers first. Every form can be interrupted and repeated, and the result deletes \
+            Stop all servers first. Every form can be interrupted and repeated, and the result deletes \
             no file by itself until `ingest-cli recovery finish`.
 
             If the state is lost, --from-disks rebuilds it from the records on the disks and leaves \
@@ -31,8 +31,8 @@ struct RecoverCommand: AsyncParsableCommand {
 
             If only quorum is lost, use --force-new-cluster instead of the first two steps, on the \
             voter with the highest applied index (see ingestd state check). Commands that only the \
-            lost peers had are lost. Versions and draft writes that the state lacks are restored from \
-            this peer's root records, and from roots and journal in collected/PEER.
+            lost servers had are lost. Versions and draft writes that the state lacks are restored from \
+            this server's root records, and from roots and journal in collected/PEER.
             """)
 
     @OptionGroup var settings: SettingOptions
@@ -54,13 +54,13 @@ struct RecoverCommand: AsyncParsableCommand {
 
     @OptionGroup var disks: RebuildDiskOptions
 
-    @Flag(help: "Make this peer the only voter, keeping its etcd data.")
+    @Flag(help: "Make this server the only voter, keeping its etcd data.")
     var forceNewCluster = false
 
     @Flag(
         help: """
-            With --force-new-cluster: start an empty etcd from this peer's applied state. Use it if \
-            the peer was not a voter or its etcd does not start. Unapplied commands are lost \
+            With --force-new-cluster: start an empty etcd from this server's applied state. Use it if \
+            the server was not a voter or its etcd does not start. Unapplied commands are lost \
             unless its etcd can still be read.
             """)
     var fromState = false
@@ -74,7 +74,7 @@ struct RecoverCommand: AsyncParsableCommand {
             """, valueName: "backup"))
     var fromBackup: String?
 
-    @Option(help: "Join the recovered peer at HOST:PORT (its peer port).")
+    @Option(help: "Join the recovered server at HOST:PORT (its peer port).")
     var join: String?
 
     func validate() throws {
@@ -145,7 +145,7 @@ struct RecoverCommand: AsyncParsableCommand {
             let own = pipeline(try RecoveringServer(configuration, peer: identity.peer))
             guard case .managed(var file) = cluster.settings.etcd, let etcd = cluster.managed else {
                 try own.discardState()
-                return print("start this peer with: \(start)")
+                return print("start this server with: \(start)")
             }
             let info = try await cluster.peers.clusterInfo(at: join)
             try info.check(cluster: cluster.settings.secret.fingerprint, now: .wallClock())
@@ -158,7 +158,7 @@ struct RecoverCommand: AsyncParsableCommand {
                 try file.save(to: directory)
                 try etcd.settings.forget()
             }
-            print("this peer will join \(join); start it with: \(start)")
+            print("this server will join \(join); start it with: \(start)")
         } else {
             let applied = try await pipeline(RecoveringServer(configuration, peer: identity.peer))
                 .run(from: backup == nil ? .ownState(keepsLog: !fromState) : .backup)

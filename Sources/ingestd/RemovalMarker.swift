@@ -14,7 +14,7 @@ struct RemovalMarker {
     }
 
     var explanation: String {
-        "this peer was removed from its cluster and does not start; disable its service, or delete "
+        "this server was removed from its cluster and does not start; disable its service, or delete "
             + "\(path) to rejoin as a new member with the existing shards"
     }
 

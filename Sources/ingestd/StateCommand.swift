@@ -13,7 +13,7 @@ import ShardStorage
 struct StateCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "state",
-        abstract: "Check, export, import or reset a peer's state.",
+        abstract: "Check, export, import or reset a server's state.",
         discussion: """
             The state holds pins, drafts, shard allocations, uploads and tokens.
 
@@ -25,7 +25,7 @@ struct StateCommand: AsyncParsableCommand {
     struct Check: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "check",
-            abstract: "Replay a stopped peer's archived commands and check the state after each.",
+            abstract: "Replay a stopped server's archived commands and check the state after each.",
             discussion: """
                 Prints one line of JSON. Exits with status 4 if a command violates an invariant, if \
                 the replay does not produce the saved state, or if that state does not load from \
@@ -93,7 +93,7 @@ struct StateCommand: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "verify", abstract: "Verify a file written by `state export`.",
             discussion: """
-                Prints the log index and the number of roots, shards and peers.
+                Prints the log index and the number of roots, shards and servers.
 
                 Example:
                   ingestd state verify state.ndjson
@@ -113,7 +113,7 @@ struct StateCommand: AsyncParsableCommand {
     struct Import: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "import",
-            abstract: "Replace a standalone peer's state with an exported one.",
+            abstract: "Replace a standalone server's state with an exported one.",
             discussion: """
                 Stop the daemon first. The existing state is moved to former-state-N in the data \
                 directory. An export that predates roots on this disk is rejected, because their \
@@ -135,12 +135,13 @@ struct StateCommand: AsyncParsableCommand {
             let configuration = try await settings.load()
             guard configuration.cluster == nil else {
                 throw ValidationError(
-                    "\(directory) belongs to a cluster; only a standalone peer can import a state")
+                    "\(directory) belongs to a cluster; only a standalone server can import a state"
+                )
             }
             let state = try StateSnapshot.load(from: file)
             let own = try PeerIdentity.load(from: directory).peer
             guard state.peer(own) != nil else {
-                throw ValidationError("\(file) does not list this directory's peer \(own)")
+                throw ValidationError("\(file) does not list this directory's server \(own)")
             }
             try await RecoveryPipeline(RecoveringServer(configuration, peer: own)) { print($0) }
                 .run(from: .export(state, path: file))
@@ -152,10 +153,10 @@ struct StateCommand: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "cleanup",
             abstract:
-                "Reset a cluster peer's state, so that it fetches the cluster's at the next start.",
+                "Reset a cluster server's state, so that it fetches the cluster's at the next start.",
             discussion: """
                 Stop the daemon first. The identity and shards are kept, and the state is moved to \
-                former-state-N in the data directory. On a standalone peer, use `ingestd rebuild`.
+                former-state-N in the data directory. On a standalone server, use `ingestd rebuild`.
 
                 Example:
                   ingestd state cleanup --data /var/lib/ingestd
@@ -170,7 +171,7 @@ struct StateCommand: AsyncParsableCommand {
             guard try await settings.load().cluster != nil else {
                 try RebuildCommand.checkIsAlone(directory)
                 throw ValidationError(
-                    "\(directory) belongs to a standalone peer; use `ingestd rebuild`"
+                    "\(directory) belongs to a standalone server; use `ingestd rebuild`"
                 )
             }
             let former = try StateFiles(in: directory).setAside()

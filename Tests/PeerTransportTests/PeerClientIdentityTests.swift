@@ -41,7 +41,7 @@ struct PeerClientIdentityTests {
             try await client.saveState(of: replaced, at: address, to: path)
         }
         try FileManager.default.removeItem(atPath: path)
-        #expect(error?.description.contains("now belongs to peer \(server.peer)") == true)
+        #expect(error?.description.contains("now belongs to server \(server.peer)") == true)
     }
 }
 

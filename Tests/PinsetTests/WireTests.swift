@@ -76,7 +76,8 @@ struct WireTests {
         let error = #expect(throws: WireError.self) { try Command(decoding: bytes) }
         #expect(
             error?.description
-                == "command has format version 11, this program reads up to 10; upgrade this peer")
+                == "command has format version 11, this program reads up to 10; upgrade this server"
+        )
 
         let lines = snapshot(WireSamples.state)
         let head = Array(#"{"format":"ingestd-state","version":2}"#.utf8)

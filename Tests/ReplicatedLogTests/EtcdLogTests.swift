@@ -450,7 +450,7 @@ import Testing
         #expect(try await propose(1) == nil)
         try await server.client.revokeLease(lease)
         _ = try await lives[1].nextLease()
-        let late = LogRefusal.late(cause: "the peer that forwarded it was interrupted")
+        let late = LogRefusal.late(cause: "the server that forwarded it was interrupted")
         let refusal = LogError.refused(proposal(2, try Sample.join(1)).requestID, late)
         await #expect(throws: refusal) { try await propose(2) }
         #expect(try await propose(1) != nil, "a retry finds the earlier attempt")

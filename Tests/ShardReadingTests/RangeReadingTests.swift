@@ -125,7 +125,7 @@ struct RangeReadingTests {
             unreachable: Set(disks + [other]), owners: DiskOwners(of: disks, on: peer))
         #expect(
             "\(failure.error(for: files[0].copy.shard))".hasSuffix(
-                "unreachable peers: \(peer) (disks \(disks[0]), \(disks[1])), \(other)"))
+                "unreachable servers: \(peer) (disks \(disks[0]), \(disks[1])), \(other)"))
     }
 
     @Test func aFullBudgetRefusesReadAheadAndSurvivesCancelledWaiters() async throws {

@@ -11,7 +11,7 @@ struct MetricsReferenceTests {
         # Metrics
 
         `GET /metrics` returns these metrics in the Prometheus text format. Names and labels are stable. Counters reset when
-        the daemon restarts. Every peer reports the health of the whole cluster, so aggregate the health metrics with `max`.
+        the daemon restarts. Every server reports the health of the whole cluster, so aggregate the health metrics with `max`.
         See also the [alert rules](../../packaging/monitoring/alerts.yml) and the
         [Grafana dashboard](../../packaging/monitoring/dashboard.json).
 

@@ -16,7 +16,7 @@ struct ConfigurationReferenceTests {
         [changed defaults](../operations/upgrades.md#changed-defaults). To change one, remove the `#`. Start a file of your own
         with the line `# ingestd-format: 2`.
 
-        Settings marked *Same on every peer* concern the whole cluster. `ingest-cli health` has a note if they differ.
+        Settings marked *Same on every server* concern the whole cluster. `ingest-cli health` has a note if they differ.
 
         - **Sizes** take a fraction and a case-insensitive unit: `500G`, `2GiB`, `1.5 TB`. `GB` is decimal; `G` and `GiB` are
           binary. The same syntax applies to flags and URL parameters.
@@ -38,7 +38,7 @@ struct ConfigurationReferenceTests {
             }
             let help =
                 setting.help.replacingOccurrences(of: "\n", with: " ")
-                + (setting.comparedAs == nil ? "" : " *Same on every peer.*")
+                + (setting.comparedAs == nil ? "" : " *Same on every server.*")
             let value = setting.defaultValue.isEmpty ? "" : "`\(setting.defaultValue)`"
             text += "| `\(setting.name)` | `\(setting.variable)` | \(value) | \(help) |\n"
         }

@@ -37,7 +37,7 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
                 + "`ingest-cli prune NAME --now`; `ingest-cli dataset set NAME --keep-for 1h` "
                 + "shortens later windows, and `ingest-cli pin rm --now --removed CID` frees a pin"
         case .unreadable(let shard) where shard.isOnlyOffline:
-            "shard \(shard.number) of this upload cannot be read, because the peers that hold it are "
+            "shard \(shard.number) of this upload cannot be read, because the servers that hold it are "
                 + "down; start them, or repeat the upload"
         case .unreadable(let shard) where shard.temporaryDraft != nil:
             "the temporary draft '\(shard.temporaryDraft ?? "")' cannot be read, because its disks "

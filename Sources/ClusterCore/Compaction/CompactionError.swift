@@ -23,7 +23,7 @@ package enum CompactionError: Error, Equatable, CustomStringConvertible {
             "shards stay compressed for lack of free space or of their owner's quota: \(count); "
                 + "free some space, raise the quota, or run `ingest-cli dataset set --compress`"
         case .alreadyRunning:
-            "a compaction with other options is in progress on this peer; retry when it completes"
+            "a compaction with other options is in progress on this server; retry when it completes"
         }
     }
 }

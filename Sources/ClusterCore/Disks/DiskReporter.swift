@@ -59,7 +59,7 @@ final class DiskReporter: Sendable {
         for (supervisor, report) in zip(supervisors, reports)
         where report.status == .online && !disks.contains(where: { $0.id == report.disk }) {
             supervisor.interrupt(
-                DiskFailure(.foreign, detail: "it was removed, or attached to another peer"))
+                DiskFailure(.foreign, detail: "it was removed, or attached to another server"))
         }
         let paths = Set(disks.map(\.attachment.path))
         for (id, attachment) in disks {

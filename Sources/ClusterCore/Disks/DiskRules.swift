@@ -38,7 +38,7 @@ enum DiskRules {
         guard label.owner != peer else { return nil }
         return DiskFailure(
             .foreign,
-            detail: "it belongs to peer \(label.owner); to move it here, run ingestd disks add")
+            detail: "it belongs to server \(label.owner); to move it here, run ingestd disks add")
     }
 
     /// Why the state does not accept a disk. Checking first keeps hopeless commands out of the log.

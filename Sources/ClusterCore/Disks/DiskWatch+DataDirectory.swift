@@ -21,7 +21,7 @@ extension DiskWatch {
             if isPresent { return try Self.checkShardFolder(in: path) }
             throw DiskOffline(
                 path, .missing,
-                "the data directory no longer has this peer's \(StorageID.fileName), so the daemon "
+                "the data directory no longer has this server's \(StorageID.fileName), so the daemon "
                     + "is exiting; mount or restore the directory, and start the daemon again")
         }
         self.init(workers: workers, check: check)
@@ -39,7 +39,7 @@ extension DiskWatch {
                 guard attempt == shardFolderAttemptCount else { continue }
                 throw DiskOffline(
                     path, .errors,
-                    "\(error); the daemon is exiting, so that other peers repair its shards")
+                    "\(error); the daemon is exiting, so that other servers repair its shards")
             }
         }
     }

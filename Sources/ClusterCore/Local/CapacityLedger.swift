@@ -239,7 +239,7 @@ package final class CapacityLedger: Sendable {
         let record = try await driver.read { [id] in $0.peer(id) }
         guard let record, record.storesShards, record.freeByteCount == 0 else { return }
         log.warning(
-            "no shard fits on this peer: its free space is reserved for uploads or by storage.headroom",
+            "no shard fits on this server: its free space is reserved for uploads or by storage.headroom",
             metadata: [
                 "capacity": "\(record.capacityByteCount)", "used": "\(record.usedByteCount)",
                 "reserved": "\(record.reservedByteCount)",

@@ -47,7 +47,7 @@ package final class ClusterClock: Sendable {
         try await driver.perform(.resetTime(to: agreed))
         let seconds = (time.millisecondsSinceEpoch - agreed.millisecondsSinceEpoch) / 1000
         log.warning(
-            "cluster time was ahead and has been reset; check the clocks of all peers",
+            "cluster time was ahead and has been reset; check the clocks of all servers",
             metadata: ["seconds": "\(seconds)"])
         return agreed
     }
@@ -63,7 +63,7 @@ package final class ClusterClock: Sendable {
         let poll = try await poll()
         if poll.isRecovering { return nil }
         guard let agreed = poll.time?.earliest, !local.isNew else {
-            log.error("postponing deletions: cannot read the clocks of a majority of peers")
+            log.error("postponing deletions: cannot read the clocks of a majority of servers")
             return nil
         }
         return min(agreed, local.estimate.earliest)

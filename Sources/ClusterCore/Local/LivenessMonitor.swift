@@ -109,7 +109,7 @@ package final class LivenessMonitor: Sendable {
             do throws(LogError) {
                 _ = try await driver.livePeers()
                 log.notice(
-                    "waiting for this peer's lease to expire; it is held by a previous process or a copy of the data directory"
+                    "waiting for this server's lease to expire; it is held by a previous process or a copy of the data directory"
                 )
             } catch {
                 log.warning(
@@ -164,9 +164,9 @@ package final class LivenessMonitor: Sendable {
             try await driver.appendPersistently(
                 .setPeerStatus(peer, .down(since: since)),
                 if: LeaseCondition(peer: peer, lease: 0), logger: log)
-            log.warning("peer is down", metadata: ["peer": "\(peer)"])
+            log.warning("server is down", metadata: ["peer": "\(peer)"])
         } catch LogError.refused(_, .leaseChanged) {
-            log.info("peer has returned before it was marked down", metadata: ["peer": "\(peer)"])
+            log.info("server has returned before it was marked down", metadata: ["peer": "\(peer)"])
         }
     }
 }
@@ -177,7 +177,7 @@ package struct PeerRemoved: Error, CustomStringConvertible {
 
     package var description: String {
         """
-        peer \(peer) was removed from the cluster and is exiting; disable its service. To rejoin as a new \
+        server \(peer) was removed from the cluster and is exiting; disable its service. To rejoin as a new \
         member with the existing shards, delete the file `removed` in its data directory
         """
     }

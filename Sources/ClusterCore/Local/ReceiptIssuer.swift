@@ -72,7 +72,7 @@ package struct ReceiptIssuer: Sendable {
                     signatures.append(signature)
                 } catch let error as PeerError {
                     log.warning(
-                        "peer did not sign the receipt; omitting it",
+                        "server did not sign the receipt; omitting it",
                         metadata: ["error": "\(error)"])
                     excluded.insert(member.peer)
                     break
@@ -143,8 +143,8 @@ package struct ReceiptIncomplete: Error, CustomStringConvertible {
     package var description: String {
         let problem =
             isCoded
-            ? "the reachable peers have too few intact fragments"
-            : "no reachable peer has an intact replica"
+            ? "the reachable servers have too few intact fragments"
+            : "no reachable server has an intact replica"
         return "\(problem) of shard \(shard); run `ingest-cli shards ROOT` to list its holders"
     }
 }
@@ -154,6 +154,6 @@ package struct ReceiptRefused: Error, CustomStringConvertible {
     package let root: CID
 
     package var description: String {
-        "the receipt for root \(root) does not match this peer's state or disk; retry the request"
+        "the receipt for root \(root) does not match this server's state or disk; retry the request"
     }
 }

@@ -117,15 +117,15 @@ struct StateMismatch: Error, CustomStringConvertible {
         let what = "the data directory has \(shardCount) shards and \(rootCount) root records"
         guard isAlone else {
             return """
-                \(what), but the cluster state lists neither this peer nor its shards, and starting \
+                \(what), but the cluster state lists neither this server nor its shards, and starting \
                 would delete them; connect to their original cluster, or, to discard them, move the \
-                directories shards and roots away. If every peer has lost its state, see \
+                directories shards and roots away. If every server has lost its state, see \
                 `ingestd recover --help`
                 """
         }
         guard members.isEmpty else {
             let names = members.map(\.description).joined(separator: ", ")
-            return "\(what), but the state in \(path) belongs to \(names), not to this peer; "
+            return "\(what), but the state in \(path) belongs to \(names), not to this server; "
                 + "restore the original identity and cluster settings"
         }
         return

@@ -18,11 +18,11 @@ extension ReconcileWorkflow.Action {
             log.notice("removing a surplus shard file", metadata: ["shard": "\(copy.shard)"])
         case .propose(.markDamaged(_, let shard, let generation)):
             log.error(
-                "a replica assigned to this peer is missing from disk",
+                "a replica assigned to this server is missing from disk",
                 metadata: ["shard": "\(shard)", "generation": "\(generation)"])
         case .propose(.disk(.markDamaged(_, let files))):
             log.error(
-                "replicas assigned to this peer are missing from disk",
+                "replicas assigned to this server are missing from disk",
                 metadata: ["count": "\(files.count)", "first": "\(files[0].shard)"])
         case .propose(.abortUpload(let upload, _)):
             log.notice("aborting an orphaned upload", metadata: ["upload": "\(upload)"])

@@ -120,7 +120,7 @@ package final class RootRecorder: BackgroundWorker {
             } catch {
                 try Task.checkCancellation()
                 log.warning(
-                    "another peer cannot save a root record",
+                    "another server cannot save a root record",
                     metadata: ["peer": "\(helper.name)", "error": "\(error)"])
             }
         }

@@ -108,7 +108,7 @@ package struct Housekeeper: BackgroundWorker {
         let now = LogTime.wallClock()
         for command in try await driver.read({ $0.maintenanceExpiries(at: now) }) {
             try await driver.perform(command)
-            log.notice("a peer's maintenance has expired")
+            log.notice("a server's maintenance has expired")
         }
     }
 

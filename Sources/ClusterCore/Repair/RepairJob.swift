@@ -39,7 +39,7 @@ package enum RepairJob: Equatable, Sendable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .abort(let upload): "releasing upload \(upload) of a lost peer"
+        case .abort(let upload): "releasing upload \(upload) of a lost server"
         case .replicate(let cid): "replicating \(cid)"
         case .rebuild(let cid): "rebuilding fragment \(cid)"
         case .adopt(let cid): "adopting the local file of \(cid)"

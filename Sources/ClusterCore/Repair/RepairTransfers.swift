@@ -98,7 +98,7 @@ struct RepairTransfers: Sendable {
     private func open(_ copy: ShardCopyID) async throws -> ShardFile {
         guard let file = try await storage.workers.run({ try storage.store.file(of: copy) }) else {
             throw RepairWorkflow.Failure(
-                "shard \(copy.shard) is missing from this peer's disk; run ingest-cli scrub")
+                "shard \(copy.shard) is missing from this server's disk; run ingest-cli scrub")
         }
         return file
     }

@@ -20,7 +20,7 @@ extension RepairWorkflow.Report {
 extension RepairJob {
     fileprivate var failureMessage: Logger.Message {
         switch self {
-        case .abort: "cannot abort the upload of a lost peer; will retry"
+        case .abort: "cannot abort the upload of a lost server; will retry"
         case .replicate, .adopt, .salvage, .move, .relocate: "shard replication failed; will retry"
         case .rebuild: "fragment repair failed; will retry"
         case .dropDamaged, .dropSurplus: "postponing replica removal"
@@ -32,7 +32,7 @@ extension RepairJob {
         switch self {
         case .abort(let upload):
             log.notice(
-                "released the space of a lost peer's upload", metadata: ["upload": "\(upload)"])
+                "released the space of a lost server's upload", metadata: ["upload": "\(upload)"])
         case .replicate, .adopt, .salvage, .move, .relocate, .decode:
             guard let holder else { return }
             log.notice("created a replica", metadata: metadata(["peer": "\(holder)"]))

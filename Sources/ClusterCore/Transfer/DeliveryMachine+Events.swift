@@ -74,7 +74,7 @@ package enum ShardDeliveryError: Error, Equatable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .noReservation(let number):
-            "shard \(number) no longer has a reservation; another peer aborted the upload"
+            "shard \(number) no longer has a reservation; another server aborted the upload"
         case .noRest(let number, let rounds):
             "shard \(number) could not be delivered in \(rounds) rounds; retry the upload"
         }

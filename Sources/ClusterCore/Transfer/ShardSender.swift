@@ -78,7 +78,7 @@ struct ShardSender: Sendable {
         if send.usesStream, (error as? PeerError)?.isOfPeer != true {
             environment.log.info("shard stream interrupted; using the spool", metadata: metadata)
         } else {
-            environment.log.warning("cannot deliver a shard to a peer", metadata: metadata)
+            environment.log.warning("cannot deliver a shard to a server", metadata: metadata)
         }
     }
 

@@ -14,7 +14,7 @@ final class ShardStream: Sendable {
 
     /// Why a stream was given up without an error of the peer.
     enum Interruption: String, Error, CustomStringConvertible {
-        case slow = "the peer receives too slowly"
+        case slow = "the server receives too slowly"
         case idle = "the upload is idle"
         case overBudget = "too many streams are open"
 

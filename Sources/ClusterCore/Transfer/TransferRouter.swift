@@ -86,7 +86,7 @@ package final class TransferRouter: Sendable {
 
     private func environment(of holder: PeerID) throws -> TransferEnvironment {
         guard let environment = local.withLock({ $0[holder] }) else {
-            throw DiskOffline("\(holder)", .missing, "peer \(peer) does not have it open")
+            throw DiskOffline("\(holder)", .missing, "server \(peer) does not have it open")
         }
         return environment
     }

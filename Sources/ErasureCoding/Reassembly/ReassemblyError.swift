@@ -14,7 +14,7 @@ package enum ReassemblyError: Error, Equatable, Sendable, CustomStringConvertibl
             "\(first) and \(second) do not belong together; pass the fragments of one shard"
         case .tooFewFragments(let found, let required):
             "\(required) distinct intact fragments are required, found \(found.count) (numbers "
-                + "\(found)); add fragment files from other peers"
+                + "\(found)); add fragment files from other servers"
         case .wrongContent(let reason):
             "the decoded shard is corrupt: \(reason); try another set of fragments"
         case .outputExists(let path): "\(path) already exists; remove it or choose another name"

@@ -74,7 +74,7 @@ struct FetchRoutes: Sendable {
         else {
             throw Problem(
                 .notFound,
-                "this peer has no fetch '\(call.argument.prefix(64))'; query the peer that accepted it"
+                "this server has no fetch '\(call.argument.prefix(64))'; query the server that accepted it"
             )
         }
         return job

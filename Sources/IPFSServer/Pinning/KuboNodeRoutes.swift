@@ -44,7 +44,8 @@ struct KuboNodeRoutes: Sendable {
 
     private func identity(_ call: APICall) throws -> Identity {
         guard try call.query().allSatisfy({ $0.name != "arg" || $0.value == "\(localID)" }) else {
-            throw Problem(.badParameter, "id describes only this peer; GET /peers lists the others")
+            throw Problem(
+                .badParameter, "id describes only this server; GET /peers lists the others")
         }
         // A peer ID is its libp2p public key after a two-byte multihash header.
         return Identity(

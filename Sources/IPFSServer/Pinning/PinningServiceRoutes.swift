@@ -51,7 +51,7 @@ struct PinningServiceRoutes: Sendable {
         else {
             throw Problem(
                 .pinNotFound,
-                "no pin has the request ID '\(call.argument.prefix(100))'; an unfinished request is known only to the peer that accepted it"
+                "no pin has the request ID '\(call.argument.prefix(100))'; an unfinished request is known only to the server that accepted it"
             )
         }
         // The root may be pinned under its other CID version.

@@ -125,7 +125,7 @@ package struct PinParameters: Equatable, Sendable {
         let texts = try reader.list("user-allocations")
         guard texts.count <= maximumUserAllocationCount else {
             throw .invalid(
-                name: "user-allocations", value: "\(texts.count) peers",
+                name: "user-allocations", value: "\(texts.count) servers",
                 expected: "at most \(maximumUserAllocationCount)")
         }
         for text in texts {
@@ -137,7 +137,7 @@ package struct PinParameters: Equatable, Sendable {
             }
             guard !peers.contains(peer) else {
                 throw .invalid(
-                    name: "user-allocations", value: text, expected: "every peer at most once")
+                    name: "user-allocations", value: text, expected: "every server at most once")
             }
             peers.append(peer)
         }
@@ -210,7 +210,7 @@ package struct ReplicationFactors: Equatable, Sendable {
             throw .contradiction(
                 "replication-min=\(minimum)", "replication-max=\(maximum)",
                 advice:
-                    "the minimum must not exceed the maximum, and -1 (every peer) must be set for both"
+                    "the minimum must not exceed the maximum, and -1 (every server) must be set for both"
             )
         }
     }

@@ -95,7 +95,7 @@ package struct RedundancyDocument: Equatable, Sendable, Codable, CustomStringCon
     /// `erasure code 4+2` or `2 replicas`.
     package var phrase: String {
         if let erasure { return "erasure code \(erasure)" }
-        if replicasMax ?? 0 < 0 { return "a replica on every peer" }
+        if replicasMax ?? 0 < 0 { return "a replica on every server" }
         return replicasMax == 1 ? "1 replica" : "\(description) replicas"
     }
 

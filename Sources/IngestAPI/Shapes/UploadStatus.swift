@@ -16,7 +16,7 @@ package struct UploadStatus: Equatable, Sendable, Codable {
             let start = "upload \(id) was committed, but"
             return switch self {
             case .readable: nil
-            case .offline: (.unavailable, "\(start) peers that hold its data are down")
+            case .offline: (.unavailable, "\(start) servers that hold its data are down")
             case .lost: (.shardUnreadable, "\(start) data has been lost since; upload it again")
             }
         }

@@ -25,8 +25,8 @@ extension AccessControl {
         guard await driver.catchUp(within: .seconds(1)) else {
             throw Problem(
                 .unavailable,
-                "not found on this peer, but its state may be stale because the cluster log is "
-                    + "unreachable; retry, or use another peer")
+                "not found on this server, but its state may be stale because the cluster log is "
+                    + "unreachable; retry, or use another server")
         }
         if try await driver.read(.committed, { $0.maySee(root: root, with: token) }) { return }
         throw Problem(.pinNotFound, "\(root) is not a version of a dataset that the token may see")

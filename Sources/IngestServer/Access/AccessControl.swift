@@ -52,7 +52,7 @@ struct AccessControl: Sendable {
             throw Problem(
                 .unavailable,
                 "the token's owner cannot be registered because the cluster log is unreachable; "
-                    + "retry, or use another peer", retryAfterSeconds: 5)
+                    + "retry, or use another server", retryAfterSeconds: 5)
         }
         return token
     }
@@ -103,12 +103,12 @@ struct AccessControl: Sendable {
             )
         }
         guard token.isAdmin || !token.scopes.isDisjoint(with: scopes) else {
-            func names(_ scopes: Set<AccessScope>) -> String {
-                scopes.map(\.rawValue).sorted().joined(separator: " or ")
+            func names(_ scopes: Set<AccessScope>, _ word: String) -> String {
+                scopes.map(\.rawValue).sorted().joined(separator: " \(word) ")
             }
             throw Problem(
                 .forbidden,
-                "the token has scope \(names(token.scopes)), but this request requires \(names(scopes.union([.admin])))"
+                "the token has scope \(names(token.scopes, "and")), but this request requires \(names(scopes.union([.admin]), "or"))"
             )
         }
     }

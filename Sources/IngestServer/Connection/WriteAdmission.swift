@@ -27,7 +27,7 @@ package struct WriteAdmission: Sendable {
             guard isInDoubt else { return nil }
             guard let receivedAt else { return "its sender has closed the connection" }
             guard let returnedAt, receivedAt < returnedAt else { return nil }
-            return "this peer was marked down after it had received the request"
+            return "this server was marked down after it had received the request"
         }
     }
 
@@ -54,7 +54,7 @@ package struct WriteAdmission: Sendable {
             connection.retire()
             throw Problem(
                 .unavailable,
-                "this peer was down while the connection was open, so the request may be outdated "
+                "this server was down while the connection was open, so the request may be outdated "
                     + "and was not applied; send it again on a new connection",
                 retryAfterSeconds: 1)
         }

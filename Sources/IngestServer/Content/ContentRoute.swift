@@ -130,7 +130,7 @@ package struct ContentRoute: Sendable {
         guard isShard || query.source != nil else { return }
         throw Problem(
             .forbidden,
-            "a token that is restricted to datasets cannot list shards or read from one peer; "
+            "a token that is restricted to datasets cannot list shards or read from one server; "
                 + "verify without --sample and --from, or use a token without that restriction")
     }
 

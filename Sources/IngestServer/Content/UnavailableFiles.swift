@@ -32,7 +32,7 @@ enum UnavailableFiles {
                 let cause =
                     matches.isEmpty
                     ? "is not a server, a disk or a zone of this cluster"
-                    : "names several peers or disks"
+                    : "names several servers or disks"
                 throw Problem(
                     .badParameter,
                     "without: '\(text.prefix(100))' \(cause); use an ID from `ingest-cli peers ls` "

@@ -175,7 +175,7 @@ package struct Problem: Error, Sendable {
         case .tooFewReceipts(let found, let required):
             self.init(
                 .unavailable,
-                "\(found) of \(required) replicas or fragments of a shard were stored, and no other peer or disk is available; retry later",
+                "\(found) of \(required) replicas or fragments of a shard were stored, and no other server or disk is available; retry later",
                 retryAfterSeconds: 5)
         case .shardNumber, .shardAlreadySealed:
             // An earlier command, which had no answer, is in the log after all. Whoever goes on sees what it did.
@@ -203,12 +203,12 @@ package struct Problem: Error, Sendable {
         if error.isNoSpace {
             self.init(
                 .noSpace,
-                "the disk of this peer is full (\(error)); free some space, or set "
+                "the disk of this server is full (\(error)); free some space, or set "
                     + "storage.capacity below what the disk can hold")
         } else if error.isOfProcess {
             self.init(
                 .unavailable,
-                "this peer has run out of file descriptors or memory; retry later, or raise its "
+                "this server has run out of file descriptors or memory; retry later, or raise its "
                     + "open file limit", retryAfterSeconds: 1)
         } else {
             self.init(.internalError, "\(error)")

@@ -22,14 +22,14 @@ struct MonitoringRoutes: Sendable {
                     try await !monitor.hasQuorum()
                 {
                     throw Problem(
-                        .unavailable, "this peer cannot reach the log, so it serves only reads",
+                        .unavailable, "this server cannot reach the log, so it serves only reads",
                         retryAfterSeconds: 1)
                 }
                 // A rolling update stops the next voter as soon as this succeeds.
                 guard isVoterReady() else {
                     throw Problem(
                         .unavailable,
-                        "this peer is a voter, but its etcd has not rejoined the others yet; if "
+                        "this server is a voter, but its etcd has not rejoined the others yet; if "
                             + "this persists, run `ingest-cli health`", retryAfterSeconds: 1)
                 }
                 return .text("ready\n")

@@ -181,7 +181,7 @@ package struct PeerResponder: HTTPResponder {
             return try await reader.localBlock(cid)
         } catch BlockReadError.notFound {
             guard peer.isReady || minimumIndex <= peer.driver.position.applied else {
-                throw Problem(.unavailable, "this peer cannot catch up without quorum")
+                throw Problem(.unavailable, "this server cannot catch up without quorum")
             }
             try await intake.catchUp(to: minimumIndex)
             try await peer.makeReadable()
@@ -220,7 +220,7 @@ package struct PeerResponder: HTTPResponder {
         let phase = peer.phase
         if phase == .ready || message == .clusterInfo { return }
         if phase == .awaitingQuorum, message.isServedWithoutQuorum { return }
-        throw Problem(.unavailable, "this peer is still starting, or was removed; try again")
+        throw Problem(.unavailable, "this server is still starting, or was removed; try again")
     }
 
     private func checkMembership(of caller: PeerID) async throws {
@@ -230,7 +230,7 @@ package struct PeerResponder: HTTPResponder {
             isMember = try await peer.driver.read(.linearizable) { $0.member(caller) != nil }
         }
         guard isMember else {
-            throw Problem(.forbidden, "peer \(caller) is not a member of this cluster")
+            throw Problem(.forbidden, "server \(caller) is not a member of this cluster")
         }
     }
 }

@@ -31,8 +31,8 @@ package struct FreshnessGate: Sendable {
             guard await driver.catchUp(within: Self.timeout) else {
                 throw Problem(
                     .unavailable,
-                    "not found on this peer, but its state may be stale because the "
-                        + "cluster log is unreachable; retry, or use another peer")
+                    "not found on this server, but its state may be stale because the "
+                        + "cluster log is unreachable; retry, or use another server")
             }
         }
         try await makeReadable()

@@ -11,13 +11,13 @@ extension Route {
         case .starting, .awaitingQuorum:
             throw Problem(
                 .unavailable,
-                "this peer has been waiting for etcd quorum since it started and serves only "
-                    + "reads; start the stopped voters or use another peer, then retry",
+                "this server has been waiting for etcd quorum since it started and serves only "
+                    + "reads; start the stopped voters or use another server, then retry",
                 retryAfterSeconds: 5)
         case .removed:
             throw Problem(
                 .unavailable,
-                "this peer was removed from the cluster and is shutting down; use another peer")
+                "this server was removed from the cluster and is shutting down; use another server")
         }
     }
 }

@@ -73,7 +73,7 @@ struct DiskRoutes: Sendable {
         let obstacle = try await driver.read { state -> String? in
             if holder.isMember, state.holders(of: holder.peer).count == 1 {
                 return
-                    "\(subject) is the peer's only disk; remove the peer with `ingest-cli peers rm`"
+                    "\(subject) is the server's only disk; remove the server with `ingest-cli peers rm`"
             }
             if !terms.acceptsLoss, let loss = state.lossText(removing: [holder.peer]) {
                 return

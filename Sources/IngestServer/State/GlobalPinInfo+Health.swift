@@ -46,7 +46,7 @@ extension GlobalPinInfo {
         func status(on peer: PeerID) -> (PinState, String) {
             if offline.contains(peer) {
                 guard let count = held[peer] else { return (.remote, "") }
-                return (.clusterError, "the peer is offline; it holds \(count.counting("shard"))")
+                return (.clusterError, "the server is offline; it holds \(count.counting("shard"))")
             }
             let own = stored.filter { state.owner(of: $0.key) == peer }
             let failed = own.keys.filter(offline.contains).compactMap { state.peer($0)?.disk?.path }

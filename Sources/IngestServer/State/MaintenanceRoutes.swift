@@ -42,7 +42,8 @@ struct MaintenanceRoutes: Sendable {
         guard try await monitor.voters(refresh: false) != .unmanaged else {
             throw Problem(
                 .conflict,
-                "peer \(member) has no vote to give up: it is standalone or uses an external etcd")
+                "server \(member) has no vote to give up: it is standalone or uses an external etcd"
+            )
         }
         try await driver.perform(.setDemoted(member, isDemoted))
         return Response(status: .noContent)

@@ -50,7 +50,7 @@ struct MemberRoutes: Sendable {
             state.member(localID).map { PeerDocument($0, sign, members: state.members, in: state) }
         }
         guard var own else {
-            throw Problem(.unavailable, "this peer has not joined the cluster yet; retry later")
+            throw Problem(.unavailable, "this server has not joined the cluster yet; retry later")
         }
         if let token, let quota = token.quotaByteCount {
             let used = try await driver.read { $0.charge(ofOwner: token.owner).byteCount }
@@ -89,7 +89,7 @@ struct MemberRoutes: Sendable {
         guard member != localID else {
             throw Problem(
                 .conflict,
-                "peer \(member) cannot remove itself; send the request to another server (--api)")
+                "server \(member) cannot remove itself; send the request to another server (--api)")
         }
         let terms = RemovalTerms(query)
         let (isUp, loss) = try await driver.read { state in
@@ -99,7 +99,7 @@ struct MemberRoutes: Sendable {
             throw Problem(
                 .conflict,
                 """
-                peer \(member) \(loss); \
+                server \(member) \(loss); \
                 \(isUp ? "drain it" : "start it again or drain it,") and run `ingest-cli status --wait 48h`, or \
                 discard its replicas with `ingest-cli peers rm --accept-loss` (accept-loss=true)
                 """)
@@ -107,7 +107,7 @@ struct MemberRoutes: Sendable {
         let weakening = try await driver.read { state in
             terms.weakening(byRemoving: state.withDisks([member]), noun: "peers", in: state)
         }
-        if let weakening { throw Problem(.conflict, "peer \(member) \(weakening)") }
+        if let weakening { throw Problem(.conflict, "server \(member) \(weakening)") }
         try await driver.releaseIdleReservations(on: driver.read { $0.withDisks([member]) })
         // Nobody else can end them, and what they reserved would keep the peer.
         let (orphans, isPromised) = try await driver.read { state in
@@ -119,7 +119,7 @@ struct MemberRoutes: Sendable {
         guard !isPromised else {
             throw Problem(
                 .conflict,
-                "uploads in progress have reserved space on peer \(member); retry later")
+                "uploads in progress have reserved space on server \(member); retry later")
         }
         for upload in orphans {
             try await driver.performUnlessEnded(
@@ -146,7 +146,7 @@ struct MemberRoutes: Sendable {
         _ = try PeerID(join.peerID)
         throw Problem(
             .conflict,
-            "peers cannot be added through the API; run ingestd init --join on the new peer"
+            "servers cannot be added through the API; run ingestd init --join on the new server"
         )
     }
 }

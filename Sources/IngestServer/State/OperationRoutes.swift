@@ -58,7 +58,7 @@ struct OperationRoutes: Sendable {
         shards.forgetFindings()
         guard scrubber.begin() else {
             throw Problem(
-                .conflict, "scrubbing is disabled on this peer because storage.scrub-rate is 0")
+                .conflict, "scrubbing is disabled on this server because storage.scrub-rate is 0")
         }
         return scrubStatus
     }

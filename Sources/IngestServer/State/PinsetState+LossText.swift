@@ -26,7 +26,7 @@ extension PinsetState {
         let risk =
             endangered.isEmpty
             ? ""
-            : ", and lose data of \(Set(endangered).count.counting("root")) unless the other peers "
+            : ", and lose data of \(Set(endangered).count.counting("root")) unless the other servers "
                 + "or disks that are down return"
         let loss =
             data.isEmpty

@@ -9,7 +9,7 @@ extension ReplicatedState {
         let isKnown = try await read { $0.members.contains { $0.peer == id } }
         guard isKnown else {
             throw Problem(
-                .peerNotFound, "peer \(id) is not a member; GET /peers lists the members")
+                .peerNotFound, "server \(id) is not a member; GET /peers lists the members")
         }
         return id
     }

@@ -17,7 +17,7 @@ struct S3Routes: Sendable {
                 guard let credentials else {
                     throw Problem(
                         .notFound,
-                        "this peer has no S3 listener; set s3.listen, or use another peer")
+                        "this server has no S3 listener; set s3.listen, or use another server")
                 }
                 var response = try Response.json(
                     credentials(call.token, call.request.head.authority ?? ""))

@@ -36,7 +36,7 @@ extension ShardWhy {
         guard let replayed = try? past.replay(decision), replayed.chosen == decision.chosen,
             replayed.inputDigest == decision.inputDigest
         else {
-            historyError = "this peer's archived log does not reproduce the decision"
+            historyError = "this server's archived log does not reproduce the decision"
             return
         }
         // The repairer passes its candidates as allocations, which no user requested.
@@ -53,7 +53,7 @@ extension ShardWhy {
                 case .hostUsed where past.hasDisks: "its server already has its share of this shard"
                 case .fuller, .tieLost:
                     entry.verdict.description.replacing(
-                        "peer", with: past.hasDisks ? "disk" : "peer")
+                        "server", with: past.hasDisks ? "disk" : "server")
                 default: entry.verdict.description
                 }
             var verdict = PeerVerdict(

@@ -31,11 +31,12 @@ struct StateViews: Sendable {
         guard let holders = found.first else {
             throw Problem(
                 .peerNotFound,
-                "no peer, host or disk has the name or ID '\(text.prefix(80))'; GET /peers and "
+                "no server, host or disk has the name or ID '\(text.prefix(80))'; GET /peers and "
                     + "GET /disks list them")
         }
         guard found.count == 1 else {
-            throw Problem(.conflict, "\(found.count) peers or disks are named '\(text)'; use an ID")
+            throw Problem(
+                .conflict, "\(found.count) servers or disks are named '\(text)'; use an ID")
         }
         return holders
     }

@@ -103,7 +103,8 @@ struct TokenRoutes: Sendable {
         guard isAuthenticationEnabled else {
             throw Problem(
                 .conflict,
-                "authentication is disabled; set api.token-file to a file with an admin token first"
+                "authentication is disabled; save the output of `ingestd secret` in a file, set "
+                    + "api.token-file to it, and restart the daemon. That secret is the admin token"
             )
         }
     }
@@ -123,7 +124,7 @@ struct TokenRoutes: Sendable {
             guard .now - begin < .seconds(5) else {
                 throw Problem(
                     .conflict,
-                    "peer \(other.peer) runs an earlier version without cluster-wide tokens; upgrade all peers first"
+                    "server \(other.peer) runs an earlier version without cluster-wide tokens; upgrade all servers first"
                 )
             }
             try await Task.sleep(for: .milliseconds(200))

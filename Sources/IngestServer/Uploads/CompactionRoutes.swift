@@ -25,7 +25,7 @@ struct CompactionRoutes: Sendable {
         guard let job = compactor.job else {
             throw Problem(
                 .notFound,
-                "no compaction has been requested on this peer since it started; run "
+                "no compaction has been requested on this server since it started; run "
                     + "`ingest-cli compact`")
         }
         var report = CompactionReport()

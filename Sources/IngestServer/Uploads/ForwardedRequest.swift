@@ -73,7 +73,7 @@ struct ForwardedRequest {
         guard let lease = try await admission.leaseForForwarding() else {
             throw Problem(
                 .unavailable,
-                "this peer was interrupted after it had received the request, so the request may be "
+                "this server was interrupted after it had received the request, so the request may be "
                     + "outdated and was not applied; send it again", retryAfterSeconds: 1)
         }
         return lease

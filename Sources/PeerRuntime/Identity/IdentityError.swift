@@ -16,10 +16,11 @@ package enum IdentityError: Error, Equatable, Sendable, CustomStringConvertible 
         case .missing(let path) where path.hasSuffix("/" + StorageID.fileName):
             """
             \(path) is missing; mount the data directory, restore the file with `ingestd restore`, \
-            or start once with --replace-storage if this peer's shards are lost
+            or start once with --replace-storage if this server's shards are lost
             """
         case .missing(let path):
-            "\(path) is missing; mount the data directory, or run ingestd init to create one"
+            "\(path) is missing; name the server's data directory with --data, or mount it. For a "
+                + "new server, run ingestd init"
         case .exists(let path):
             "\(path) already exists and will not be overwritten; move it away to create a "
                 + "new identity"
@@ -31,7 +32,7 @@ package enum IdentityError: Error, Equatable, Sendable, CustomStringConvertible 
         case .malformed(let path, let finding):
             "\(path) is corrupt (\(finding)); restore it from a backup"
         case .keyDiffers(let path, let named, let found):
-            "\(path) names peer \(named) but holds the key of \(found); restore it from a backup"
+            "\(path) names server \(named) but holds the key of \(found); restore it from a backup"
         case .io(let error):
             error.description
         }

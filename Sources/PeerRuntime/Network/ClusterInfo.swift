@@ -103,13 +103,13 @@ package enum JoinError: Error, Equatable, CustomStringConvertible {
         switch self {
         case .foreignCluster(let found, let expected):
             """
-            that peer belongs to cluster \(found), but the local secret is for cluster \
+            that server belongs to cluster \(found), but the local secret is for cluster \
             \(expected)
             """
         case .otherS3Key:
             """
-            this server would have other S3 keys than that peer, because their secret files differ \
-            in the line that begins with "s3"; copy that peer's whole cluster.secret
+            this server would have other S3 keys than that server, because their secret files differ \
+            in the line that begins with "s3"; copy that server's whole cluster.secret
             """
         case .notManaged:
             """
@@ -119,12 +119,12 @@ package enum JoinError: Error, Equatable, CustomStringConvertible {
         case .tooNew(let own, let cluster):
             """
             this ingestd writes state format \(own), but the cluster supports formats up to \
-            \(cluster); upgrade the cluster's peers first
+            \(cluster); upgrade the cluster's servers first
             """
         case .tooOld(let own, let cluster):
             """
             the cluster writes state format \(cluster), but this ingestd supports formats up to \
-            \(own); upgrade this peer
+            \(own); upgrade this server
             """
         case .etcdVersion(let own, let cluster):
             """

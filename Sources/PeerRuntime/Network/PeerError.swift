@@ -31,17 +31,17 @@ package enum PeerError: Error, CustomStringConvertible {
     package var description: String {
         switch self {
         case .noAddress(let peer):
-            "peer \(peer) advertises no address; set its cluster.advertise and restart it"
-        case .unreachable(let peer, let cause): "peer \(peer) is unreachable: \(cause)"
+            "server \(peer) advertises no address; set its cluster.advertise and restart it"
+        case .unreachable(let peer, let cause): "server \(peer) is unreachable: \(cause)"
         case .refused(let peer, let status, let message):
-            "peer \(peer) rejected the request (\(status)): \(message)"
-        case .corrupt(let peer, let message): "peer \(peer) has corrupt data: \(message)"
+            "server \(peer) rejected the request (\(status)): \(message)"
+        case .corrupt(let peer, let message): "server \(peer) has corrupt data: \(message)"
         case .notJoined(let address, let cause):
             """
-            cannot get cluster information from \(address): \(cause); check that this is a peer \
-            port, and that the secret is the one that the cluster uses now
+            cannot get cluster information from \(address): \(cause); check that a server runs \
+            there, that this is its peer port, and that the secret is the one that the cluster uses now
             """
-        case .badReceipt(let peer, let reason): "invalid receipt from peer \(peer): \(reason)"
+        case .badReceipt(let peer, let reason): "invalid receipt from server \(peer): \(reason)"
         }
     }
 }

@@ -13,7 +13,7 @@ package enum ShardIntakeError: Error, Equatable, CustomStringConvertible {
         switch self {
         case .notPromised(let upload, let number):
             """
-            this peer has no reservation for shard \(number) of upload \(upload): the upload is \
+            this server has no reservation for shard \(number) of upload \(upload): the upload is \
             closed, or the shard is sealed or allocated elsewhere
             """
         case .outdated(let version, let current):
@@ -23,7 +23,7 @@ package enum ShardIntakeError: Error, Equatable, CustomStringConvertible {
         case .superseded(let upload, let number):
             "a newer transfer of shard \(number) of upload \(upload) replaced this one"
         case .behind(let index):
-            "this peer timed out applying the log up to index \(index); retry later"
+            "this server timed out applying the log up to index \(index); retry later"
         }
     }
 }

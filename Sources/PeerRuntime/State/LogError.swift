@@ -43,25 +43,25 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
         case .trimmed(let index):
             """
             the log no longer holds the commands after index \(index); fetch a snapshot of the \
-            state from another peer
+            state from another server
             """
         case .setBack(let end, let applied):
             """
-            the log ends at index \(end), but this peer has applied index \(applied): etcd's \
+            the log ends at index \(end), but this server has applied index \(applied): etcd's \
             data was rolled back or restored from an older copy. Run ingestd recover \
-            --force-new-cluster on the peer with the highest applied index
+            --force-new-cluster on the server with the highest applied index
             """
         case .diverged(let applied):
             """
-            the log does not contain the command that this peer applied at index \(applied): etcd's \
+            the log does not contain the command that this server applied at index \(applied): etcd's \
             data was rolled back or restored from an older copy. Run ingestd recover \
-            --force-new-cluster on the peer whose state you want to keep
+            --force-new-cluster on the server whose state you want to keep
             """
         case .foreignHistory(let found, let expected):
             """
             the log has history \(found.name), but the local state belongs to \(expected.name); \
-            connect this peer to its original etcd or, if the cluster was recovered on another \
-            peer, run ingestd recover --join HOST:PORT
+            connect this server to its original etcd or, if the cluster was recovered on another \
+            server, run ingestd recover --join HOST:PORT
             """
         }
     }
@@ -86,7 +86,7 @@ package enum LogRefusal: Equatable, Sendable, CustomStringConvertible {
         case .noQuorum(let cause):
             "the cluster has no quorum (\(cause)); start the stopped voters and retry"
         case .leaseChanged:
-            "this peer has lost its lease in the cluster; retry, or use another peer"
+            "this server has lost its lease in the cluster; retry, or use another server"
         case .late(let cause): "\(cause); send it again if it is still wanted"
         }
     }

@@ -6,7 +6,7 @@ package enum StateStoreError: Error, Equatable, Sendable, CustomStringConvertibl
     case sqlite(path: String, cause: String)
 
     private static let remedy =
-        "run ingestd rebuild (standalone) or ingestd state cleanup (cluster peer)"
+        "run ingestd rebuild (standalone) or ingestd state cleanup (cluster server)"
 
     package var description: String {
         switch self {

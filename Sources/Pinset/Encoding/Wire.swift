@@ -16,7 +16,7 @@ package enum WireError: Error, Equatable, Sendable, CustomStringConvertible {
         case .malformed(let error): "not DAG-CBOR: \(error)"
         case .newerVersion(let what, let found, let newest):
             "\(what) has format version \(found), this program reads up to \(newest); "
-                + "upgrade this peer"
+                + "upgrade this server"
         case .unknownTag(let what, let tag):
             "\(what) number \(tag) does not exist in this format version"
         case .missingField(let what, let field): "\(what) has no field \"\(field)\""

@@ -25,7 +25,7 @@ extension PinsetState {
         guard !crowded.isEmpty else { return nil }
         return
             "the data is stored on fewer hosts or zones than usual and survives fewer failures; it "
-            + "is degraded until repair spreads it, and `ingest-cli health` shows which peers are "
+            + "is degraded until repair spreads it, and `ingest-cli health` shows which servers are "
             + "down or full"
     }
 }

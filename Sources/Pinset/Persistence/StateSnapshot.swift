@@ -16,7 +16,7 @@ package enum SnapshotError: Error, Equatable, Sendable, CustomStringConvertible 
         case .malformedLine(let number, let reason): "line \(number) of the snapshot: \(reason)"
         case .newerVersion(let found, let newest):
             "the snapshot has format version \(found), this program reads up to \(newest); "
-                + "upgrade this peer"
+                + "upgrade this server"
         case .cut(let rowCount):
             "the snapshot is truncated after \(rowCount) rows; export it again"
         case .damaged(let digest, let expected):

@@ -39,7 +39,7 @@ final class BucketStore: Sendable {
     func catchUp() async throws {
         if maker.client != nil, await !driver.catchUp(within: Self.catchUpTimeout) {
             throw S3Error(
-                .serviceUnavailable, "the cluster log is unreachable; retry, or use another peer")
+                .serviceUnavailable, "the cluster log is unreachable; retry, or use another server")
         }
     }
 

@@ -14,7 +14,7 @@ package enum BlockReadError: Error, CustomStringConvertible {
     package var description: String {
         switch self {
         case .notFound(let cid):
-            "block \(cid) was not found in any committed root on a reachable peer"
+            "block \(cid) was not found in any committed root on a reachable server"
         case .tooLarge(let cid, let byteCount):
             """
             block \(cid) has \(byteCount) bytes; the largest block that can be served has \
@@ -26,7 +26,7 @@ package enum BlockReadError: Error, CustomStringConvertible {
             run `ingest-cli verify` to list all corrupt blocks
             """
         case .unreadable(let cid):
-            "block \(cid) cannot be read from this peer's disk; the daemon's log has the cause"
+            "block \(cid) cannot be read from this server's disk; the daemon's log has the cause"
         }
     }
 }
@@ -47,10 +47,10 @@ package struct BlockUnavailable: Error, CustomStringConvertible {
             scheme.map {
                 "block \(block) is erasure-coded \($0), and fewer than \($0.dataCount) intact "
                     + "fragments are reachable"
-            } ?? "no reachable peer has an intact replica of block \(block)"
+            } ?? "no reachable server has an intact replica of block \(block)"
         guard !unreachable.isEmpty else { return cause }
         let subject =
-            owners.areDisks(unreachable) ? "unreachable disks, by peer" : "unreachable peers"
+            owners.areDisks(unreachable) ? "unreachable disks, by server" : "unreachable servers"
         return cause + "; \(subject): " + owners.describe(unreachable)
     }
 }
@@ -62,7 +62,7 @@ package struct BlockDamaged: Error, CustomStringConvertible {
     var owners = DiskOwners()
 
     package var description: String {
-        "block \(block) is corrupt on every peer that has it: " + owners.describe(peers)
+        "block \(block) is corrupt on every server that has it: " + owners.describe(peers)
     }
 }
 

@@ -129,7 +129,7 @@ extension SearchResponse {
 }
 
 package struct InvalidReadMessage: Error, CustomStringConvertible {
-    package var description: String { "a peer's read message is malformed or exceeds its limits" }
+    package var description: String { "a server's read message is malformed or exceeds its limits" }
 }
 
 extension ByteBuffer {

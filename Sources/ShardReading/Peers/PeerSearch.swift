@@ -165,17 +165,17 @@ struct PeerSearch: Sendable {
             }
             if isIntact { return .block(bytes) }
             environment.log.error(
-                "a peer sent a corrupt block",
+                "a server sent a corrupt block",
                 metadata: ["peer": "\(member.peer)", "block": "\(cid)"])
             return .corrupt
         } catch PeerError.corrupt(_, let message) {
             environment.log.error(
-                "a peer has a corrupt block",
+                "a server has a corrupt block",
                 metadata: ["peer": "\(member.peer)", "block": "\(cid)", "error": "\(message)"])
             return .corrupt
         } catch let error where error is PeerError || error is InvalidReadMessage {
             environment.log.info(
-                "cannot request a block from a peer", metadata: ["error": "\(error)"])
+                "cannot request a block from a server", metadata: ["error": "\(error)"])
             return .unreachable
         }
     }

@@ -95,7 +95,7 @@ struct FileRangeReader: Sendable {
             return
         }
         environment.log.error(
-            "a peer sent a corrupt block",
+            "a server sent a corrupt block",
             metadata: ["peer": "\(file.peer)", "shard": "\(file.copy.shard)"])
         // The next read or the holder's scrub finds the damage again if this request is lost.
         _ = try? await withTimeout(.seconds(2)) {
@@ -174,7 +174,7 @@ struct FileRangeReader: Sendable {
         } catch {
             try Task.checkCancellation()
             environment.log.info(
-                "cannot request a block from a peer", metadata: ["error": "\(error)"])
+                "cannot request a block from a server", metadata: ["error": "\(error)"])
             return unreachable
         }
     }

@@ -365,7 +365,7 @@ enum ShardStoreError: Error, CustomStringConvertible {
 
     var description: String {
         switch self {
-        case .gone(let copy): "shard \(copy.shard) is no longer stored on this peer"
+        case .gone(let copy): "shard \(copy.shard) is no longer stored on this server"
         }
     }
 }

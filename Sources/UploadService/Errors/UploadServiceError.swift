@@ -71,8 +71,8 @@ package enum UploadServiceError: CodedError, Equatable {
     package var description: String {
         switch self {
         case .logUnreachable:
-            "this peer cannot accept writes: the replicated log (etcd) is unreachable or has no "
-                + "quorum; reads still work; retry later or use another peer"
+            "this server cannot accept writes: the replicated log (etcd) is unreachable or has no "
+                + "quorum; reads still work; retry later or use another server"
         case .readOnly:
             "the cluster is read-only; retry after the operator runs `ingest-cli read-only off`"
         case .pinnedLonger(let root, let end):
@@ -116,13 +116,13 @@ package enum UploadServiceError: CodedError, Equatable {
         case .notResumable(let id):
             "upload \(id) is a single request and cannot be resumed; use GET for its status"
         case .notContinuable(let id):
-            "upload \(id) cannot be continued on another peer, because it is a single request; "
+            "upload \(id) cannot be continued on another server, because it is a single request; "
                 + "start a new upload"
         case .coordinatorDown(let id):
-            "the peer that coordinates upload \(id) is down; the upload waits for it until its "
+            "the server that coordinates upload \(id) is down; the upload waits for it until its "
                 + "lease expires, so retry later"
         case .otherCoordinator(let id, let peer):
-            "peer \(peer) coordinates upload \(id); send the request to that peer"
+            "server \(peer) coordinates upload \(id); send the request to that server"
         case .keyInUse(let id):
             "this Idempotency-Key belongs to upload \(id), which has a different name, length, "
                 + "boundary or options; use a unique key for each upload"

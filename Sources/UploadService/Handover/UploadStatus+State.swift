@@ -46,9 +46,9 @@ extension UploadStatus {
         return "\(subject) \(isFenced ? "has lost" : "waits for") its coordinator, and keeps "
             + "\(ByteCountText.text(Int(clamping: sealedBytes ?? 0))) until "
             + "\(WallTime(seconds: end.seconds)); to continue it, "
-            + (isFenced ? "" : "start that peer or ")
-            + "rerun the same `ingest-cli add` or `put` through another peer (other clients cannot "
-            + "change the peer); to release it, run `ingest-cli uploads abort \(id)`"
+            + (isFenced ? "" : "start that server or ")
+            + "rerun the same `ingest-cli add` or `put` through another server (other clients cannot "
+            + "change the server); to release it, run `ingest-cli uploads abort \(id)`"
     }
 }
 

@@ -158,7 +158,7 @@ extension Setting {
                 lines += ["", section + ":"]
             }
             lines += setting.help.split(separator: "\n").map { "  # \($0)" }
-            if setting.comparedAs != nil { lines.append("  # Use the same value on every peer.") }
+            if setting.comparedAs != nil { lines.append("  # Use the same value on every server.") }
             let chosen = values[setting.name].map(setting.entry)
             lines.append("  " + (chosen ?? "#" + setting.entry(setting.defaultValue)))
         }

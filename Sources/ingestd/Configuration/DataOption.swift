@@ -29,7 +29,7 @@ struct DirectoryIsDisk: Error, CustomStringConvertible {
     let owner: PeerID
 
     var description: String {
-        "\(path) is a disk of peer \(owner), so no daemon can use it as its data directory; if "
-            + "this daemon was merged into that peer, disable its service"
+        "\(path) is a disk of server \(owner), so no daemon can use it as its data directory; if "
+            + "this daemon was merged into that server, disable its service"
     }
 }

@@ -43,7 +43,7 @@ struct InitEnvironment {
         }
         guard !addresses.isEmpty, arePorts else {
             throw ValidationError(
-                "INGESTD_INIT_PEERS must list the initial peers as HOST:PORT, e.g. one:9096,two:9096"
+                "INGESTD_INIT_PEERS must list the initial servers as HOST:PORT, e.g. one:9096,two:9096"
             )
         }
         guard let parsed = ClusterKeyring(text: secret ?? "") else {

@@ -8,7 +8,7 @@ extension Setting {
     static let importSources = Setting(
         name: "import.sources", defaultValue: "",
         help: """
-            Comma-separated URL prefixes that imports may read on this peer, e.g. s3://bucket/data/,
+            Comma-separated URL prefixes that imports may read on this server, e.g. s3://bucket/data/,
             https://example.org/pub/ or file:///mnt/share/. Empty: no imports.
             """)
     static let importAuthority = Setting(

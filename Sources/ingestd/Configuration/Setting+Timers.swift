@@ -8,8 +8,8 @@ extension Setting {
 
     fileprivate static var timerFields: [TimerField] {
         [
-            timer("liveness", \.liveness, "Interval between checks for peers that are down."),
-            timer("connect", \.connect, "Timeout for connecting to a peer, including TLS."),
+            timer("liveness", \.liveness, "Interval between checks for servers that are down."),
+            timer("connect", \.connect, "Timeout for connecting to a server, including TLS."),
             timer("repair", \.repair, "Interval between scans for under-replicated shards."),
             timer("repair-retry", \.repairRetry, "Delay before a failed repair is retried."),
             timer(

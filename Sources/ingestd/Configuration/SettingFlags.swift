@@ -16,15 +16,15 @@ struct SettingFlags: ParsableArguments {
     @Option(help: "Memory for buffers and caches, e.g. 2GiB.")
     var memory: String?
 
-    @Option(help: "Display name of this peer.")
+    @Option(help: "Display name of this server.")
     var name: String?
 
-    @Option(help: "Failure domain of this peer.")
+    @Option(help: "Failure domain of this server.")
     var zone: String?
 
     @Option(
         name: [.customLong("host"), .long],
-        help: ArgumentHelp("Label of this peer's server.", valueName: "host"))
+        help: ArgumentHelp("Label of this server's machine.", valueName: "host"))
     var hostTag: String?
 
     @Option(help: "File with the cluster secret.")
@@ -39,13 +39,13 @@ struct SettingFlags: ParsableArguments {
     @Option(help: "Address and port of the managed etcd for Raft traffic.")
     var etcdPeerListen: String?
 
-    @Option(help: "Address and port for other peers.")
+    @Option(help: "Address and port for other servers.")
     var peerListen: String?
 
-    @Option(help: "HOST:PORT at which other peers reach this one.")
+    @Option(help: "HOST:PORT at which other servers reach this one.")
     var advertise: String?
 
-    @Option(help: "How long a peer may be down before its shards are repaired, e.g. 5m.")
+    @Option(help: "How long a server may be down before its shards are repaired, e.g. 5m.")
     var gracePeriod: String?
 
     @Option(help: "Maximum repair traffic in bytes per second; 0 disables repair.")

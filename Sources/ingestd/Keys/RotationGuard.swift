@@ -70,7 +70,7 @@ struct RotationGuard {
             return
         }
         throw ValidationError(
-            "this step would exclude the peer \(name), which has not applied `ingestd secret \(missing)` "
+            "this step would exclude the server \(name), which has not applied `ingestd secret \(missing)` "
                 + "with this secret; run that there and restart its daemon first, or pass --force")
     }
 

@@ -10,8 +10,8 @@ struct SecretCommand: ParsableCommand {
         abstract: "Print a new cluster secret, or rotate the cluster's secret.",
         discussion: """
             A rotation has three steps. Run each on every server and restart its daemon, before you \
-            begin the next. A step that would exclude another peer is refused. `ingest-cli health` \
-            shows each peer's step. On stopped daemons, run all three in a row.
+            begin the next. A step that would exclude another server is refused. `ingest-cli health` \
+            shows each server's step. On stopped daemons, run all three in a row.
 
             Examples:
               ingestd secret > new.secret
@@ -53,7 +53,7 @@ struct SecretCommand: ParsableCommand {
         @Argument(help: "File with the secret.", completion: .file())
         var secretFile: String
 
-        @Flag(help: "Apply the step even if it may exclude another peer.")
+        @Flag(help: "Apply the step even if it may exclude another server.")
         var force = false
 
         func run() async throws {
@@ -70,7 +70,7 @@ struct SecretCommand: ParsableCommand {
 
         @OptionGroup var settings: SettingOptions
 
-        @Flag(help: "Apply the step even if it may exclude another peer.")
+        @Flag(help: "Apply the step even if it may exclude another server.")
         var force = false
 
         func run() async throws {
@@ -93,7 +93,7 @@ private struct SecretRotation {
         let values = try await settings.values()
         guard let cluster = try ClusterConfiguration(values, dataDirectory: directory) else {
             throw ValidationError(
-                "\(directory) is not the data directory of a cluster's peer, so it has no secret; "
+                "\(directory) is not the data directory of a cluster's server, so it has no secret; "
                     + "check --data. On a standalone daemon, rotate the tokens instead")
         }
         self.cluster = cluster
@@ -130,7 +130,7 @@ private struct SecretRotation {
         let other = changed.other.map { " and also trusts \($0.secret.fingerprint)" } ?? " only"
         print(
             (changed == keyring ? "nothing changed: " : "")
-                + "this peer uses the secret \(changed.current.fingerprint)\(other)")
+                + "this server uses the secret \(changed.current.fingerprint)\(other)")
         print("restart its daemon to apply this; `ingest-cli health` names the next step")
         switch changed.other {
         case .next:

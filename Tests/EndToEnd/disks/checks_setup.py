@@ -225,13 +225,13 @@ def merge_cluster(bench, hosts, program):
     bench.note = f'{reader.rounds} rounds of reads during the merges'
 
 
-@expects_errors('is a disk of peer')
+@expects_errors('is a disk of server')
 @mark('ci')
 def daemons_merge_without_rewriting_a_shard(bench):
     merge_cluster(bench, 2, bench.options.daemon)
 
 
-@expects_errors('is a disk of peer')
+@expects_errors('is a disk of server')
 @mark('full')
 def a_released_cluster_of_six_daemons_becomes_three(bench):
     merge_cluster(bench, 3, released_daemon())

@@ -20,7 +20,7 @@ from operations.checks_rotation import Writes, repeating
 from operations.rotation import Rotation
 from wire import API, WireError
 
-WARNING, ABSENCE = re.compile(r'^\S+ (warning|error|critical) '), 'peer is down'
+WARNING, ABSENCE = re.compile(r'^\S+ (warning|error|critical) '), 'server is down'
 
 
 @mark('ci')

@@ -134,7 +134,7 @@ def a_disk_of_which_all_is_kept_free_is_told_of_at_the_start(bench):
         added = add(daemon.api, [Entry('f', b'x')])
         expect_no_space(added, 'an upload to a daemon that keeps all free')
         expect('headroom' in added.error['message'], 'the message is not clear: %s', added.error['message'])
-        expect(daemon.log_text.count('no shard fits on this peer') == 1, 'the log does not say it once:\n%s', daemon.log_text)
+        expect(daemon.log_text.count('no shard fits on this server') == 1, 'the log does not say it once:\n%s', daemon.log_text)
 
 
 @expects_errors(ANY_ERROR)

@@ -29,7 +29,7 @@ struct RotationGuardTests {
                     try RotationGuard.check(steps[own], against: status, of: "two")
                 }
                 if case .failure(let error) = result {
-                    #expect(own - other >= 2 && "\(error)".contains("the peer two"))
+                    #expect(own - other >= 2 && "\(error)".contains("the server two"))
                 } else {
                     #expect(own - other < 2)
                 }
