@@ -1,4 +1,4 @@
 /// The release of both programs.
 package enum Version {
-    package static let text = "0.9.0"
+    package static let text = "0.10.0"
 }
