@@ -72,6 +72,12 @@ struct StreamDemandTests {
         #expect(found[7] == 32)
     }
 
+    @Test func aLargeUploadOnALongLinkGetsAllStreamsWithinASecond() {
+        let demand = StreamDemand(limit: 32, byteCount: 2 << 30)
+        #expect(counts(demand) { count, _ in 8 * count }.first == 32)
+        #expect(counts(demand) { _, _ in 300 }.last == 3)
+    }
+
     @Test func aNarrowLinkStopsAfterOneStep() {
         #expect(counts(seconds: 3600) { _, _ in 5 }.last == 18)
     }

@@ -8,13 +8,15 @@ struct StreamDemand {
     /// comparison.
     private static let slowStep = (byteCount: 3 << 20, duration: Duration.milliseconds(100))
     private static let slowUnitDuration = Duration.milliseconds(600)
-    private static let slowLinkStreamCount = 12
+    /// A slow link gets so many streams immediately, or more if each has enough for a large shard.
+    private static let slowLinkStreams = (count: 12, byteCountOfEach: 64_000_000)
     /// What a stream carries even on a long link.
     private static let leastBytesPerSecond = 8_000_000
     private static let sampleDuration = Duration.milliseconds(500)
 
     private var limit: Int
     private let rateLimit: Int
+    private let slowLinkStreamCount: Int
     private var firstByteTime: Instant?
     /// The start of the current step. Socket buffers of any size only delay it.
     private var step: (time: Instant, backlogByteCount: Int)?
@@ -29,7 +31,10 @@ struct StreamDemand {
     /// - Parameters:
     ///   - addressCount: Each address may have a stream from the start.
     ///   - rateLimit: The user's limit in bytes per second.
-    init(limit: Int, addressCount: Int = 1, rateLimit: Int? = nil) {
+    ///   - byteCount: The size of the transfer, if it is known.
+    init(limit: Int, addressCount: Int = 1, rateLimit: Int? = nil, byteCount: Int? = nil) {
+        let (count, byteCountOfEach) = Self.slowLinkStreams
+        slowLinkStreamCount = max(count, (byteCount ?? 0) / byteCountOfEach)
         self.limit = limit
         self.rateLimit = rateLimit ?? .max
         // One stream sends while the other waits for its acknowledgement.
@@ -60,7 +65,7 @@ struct StreamDemand {
         step = last
         guard now - last.time >= Self.slowStep.duration || now - start >= Self.slowUnitDuration
         else { return }
-        let useful = min(limit, Self.slowLinkStreamCount, rateLimit / Self.leastBytesPerSecond)
+        let useful = min(limit, slowLinkStreamCount, rateLimit / Self.leastBytesPerSecond)
         guard useful > streamCount else { return }
         streamCount = useful
         sampleByteCount = StreamUnit.fullByteCount

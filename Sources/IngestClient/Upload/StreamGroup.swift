@@ -107,7 +107,8 @@ final class StreamGroup: LeafStreams {
             unitByteCount = total / (limit * roundCount)
         }
         demand = StreamDemand(
-            limit: limit, addressCount: addressCount, rateLimit: context.pace?.bytesPerSecond)
+            limit: limit, addressCount: addressCount, rateLimit: context.pace?.bytesPerSecond,
+            byteCount: expectedByteCount)
         leader = try await openLeader()
         sampler = inFlight.startSampling(context.client)
     }
@@ -116,7 +117,8 @@ final class StreamGroup: LeafStreams {
         try stored.insert(leaf.cid)
         sentByteCount += UInt64(leaf.sectionByteCount)
         filling.append(leaf, meter: meter)
-        guard filling.byteCount >= min(unitByteCount, StreamUnit.byteCount(among: streams.count))
+        guard
+            filling.byteCount >= min(unitByteCount, StreamUnit.byteCount(among: demand.streamCount))
         else { return }
         waiting.append(exchange(&filling, with: StreamUnit()))
         try await dispatch()
