@@ -391,7 +391,8 @@ def an_interrupt_ends_an_add_that_waits_for_standard_input(bench):
         output, stdin = os.pipe()
         with open(output, 'rb') as output, open(stdin, 'wb') as stdin:
             command = client.start('add', '-', stdin=output)
-            stdin.write(random_bytes('waiting', SOURCE_BYTES))
+            # The client's pipeline holds the last part of it until more arrives.
+            stdin.write(random_bytes('waiting', LONG_SOURCE_BYTES))
             stdin.flush()
             eventually(lambda: daemon.api.get_lines('/uploads'), 'no upload is opened')
             command.process.send_signal(signal.SIGINT)
