@@ -174,15 +174,15 @@ def copies_in_one_zone_avoid_one_host_while_another_has_room(bench):
 @mark('full')
 def a_plan_names_the_shards_and_the_peers_an_upload_then_has(bench):
     # One copy goes to each zone. In the second one no decision is a tie, and none is so close that it would turn on
-    # what a shard has reserved beyond its length, 1 MiB of 9, which a plan does not count.
+    # what a shard has reserved beyond its length, 1 MiB of 6, which a plan does not count.
     tree, capacities = bench.directory / 'tree', ['1GiB', 100 * MIB, 240 * MIB]
     tree.mkdir()
-    for name, content in dataset('planned', 25 * MIB, 0, 18 * MIB, 50_000).items():
+    for name, content in dataset('planned', 17 * MIB, 0, 12 * MIB, 50_000).items():
         (tree / name).write_bytes(content)
     with Cluster(bench, zones=['a', 'b', 'b'], capacities=capacities) as cluster:
         client = Client(bench, cluster.peers[1].api)
-        # Eight blocks with their frames. The plan is exact only for an upload without streams.
-        words = ['--shard-size', 8 * MIB + (64 << 10), '--rmin', 2, '--rmax', 2, '--resume', 'never', tree]
+        # Five blocks with their frames. The plan is exact only below 32 MiB, where an upload has no streams.
+        words = ['--shard-size', 5 * MIB + (64 << 10), '--rmin', 2, '--rmax', 2, tree]
         plan = json.loads(client.run('add', '--dry-run', '--enc', 'json', *words)[0])
         cluster.expect_empty()
         sizes = json.dumps({'file_bytes': [shard['file_bytes'] for shard in plan['shards']]}).encode()
