@@ -56,7 +56,10 @@ class Example:
             if kind in READS or kind == 'rm':
                 assert isinstance(expected, OSError) or not isinstance(error, ABSENT), 'it looks like an absent path'
             return False
-        if may_defer and kind in ('pipe', 'write', 'put') and isinstance(expected, OSError):
+        # A copy passes through the client, as a write, if one of its paths is not UTF-8.
+        has_raw_name = any('\udc80' <= character <= '\udcff' for character in ''.join(self.names))
+        is_write = kind in ('pipe', 'write', 'put') or kind in ('cp', 'mv') and has_raw_name
+        if may_defer and is_write and isinstance(expected, OSError):
             self.is_error_deferred = True
             return False
         assert not isinstance(expected, OSError), f'it returned {result!r}'

@@ -189,9 +189,9 @@ def test_an_asynchronous_instance_serves_several_loops(name):
 
 
 @pytest.mark.filterwarnings('error')
-def test_a_read_warns_of_uncommitted_s3_objects(fs, name, team):
+def test_opening_a_file_warns_of_uncommitted_s3_objects(fs, name, team):
     fs.pipe(f'{name}/file', b'old')
     team('PUT', f'/add/{name}/file?draft=s3', b'new')
     with pytest.warns(UserWarning, match=f'ingest-cli commit {name}'):
-        assert fs.cat_file(f'{name}/file') == b'old'
-    assert fs.cat_file(f'{name}@latest/file') == b'old'
+        assert fs.open(f'{name}/file').read() == b'old'
+    assert fs.open(f'{name}@latest/file').read() == b'old'
