@@ -101,7 +101,7 @@ def peers_configured_by_environment_survive_new_addresses_and_a_lost_volume(benc
         shutil.rmtree(first.directory)
         first.log.clear()
         first.spawn()
-        eventually(lambda: any('waiting for all initial servers' in line for line in first.log), 'the peer does not wait')
+        eventually(lambda: any('waiting for all initial servers' in line for line in first.log), 'it does not wait')
         cluster.start_together()
         cluster.expect_reads(root, files)
         cluster.gives_up_copies = True

@@ -51,6 +51,10 @@ class Example:
             result = call()
         except (OSError, ValueError) as error:
             hypothesis.note(f'  raised {error!r}')
+            # A call that has failed midway can leave an invalid write in the transaction's batch.
+            if may_defer and self.has_failed and 'one of its earlier writes has failed' in str(error):
+                self.is_error_deferred = True
+                return False
             self.model.tree, self.has_failed = before, True
             assert isinstance(expected, OSError) or self.model.may_refuse, 'a valid call was refused'
             if kind in READS or kind == 'rm':
