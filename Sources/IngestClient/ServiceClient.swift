@@ -215,7 +215,8 @@ package final class ServiceClient: Sendable {
         acceptsFailure: Bool = false
     ) async throws -> HTTPClientResponse {
         var (endpoint, attemptsLeft) = (await selector.select(), selector.endpoints.count)
-        var handshakes = Retries(patience: .seconds(5), waitsForService: true)
+        var reconnections = Retries(patience: .seconds(5), waitsForService: true)
+        var firstCut: ClientError?
         while true {
             do {
                 return try await endpoint.execute(
@@ -238,9 +239,15 @@ package final class ServiceClient: Sendable {
                 }
             } catch let error as ClientError {
                 // A load balancer passes connections to a stopping server until its next probe.
-                guard case .connectionLost(_, ServiceEndpoint.cutHandshake) = error, !isStreamed
-                else { throw error }
-                try await handshakes.wait(after: error)
+                switch error {
+                case .connectionLost(_, ServiceEndpoint.cutHandshake) where !isStreamed: break
+                case .connectionLost(_, ServiceEndpoint.closed) where request.method == .GET:
+                    firstCut = firstCut ?? error
+                // Callers wait only for a service that they have reached before.
+                case .unreachable: throw firstCut ?? error
+                default: throw error
+                }
+                try await reconnections.wait(after: error)
             }
         }
     }

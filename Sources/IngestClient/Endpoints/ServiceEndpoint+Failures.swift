@@ -67,6 +67,8 @@ extension ServiceEndpoint {
         .internalServerError, .badGateway, .serviceUnavailable, .gatewayTimeout,
     ]
 
+    /// The reason of a `connectionLost` that is no timeout.
+    static let closed = "closed by the server"
     /// The reason of a `connectionLost` before which no request was sent.
     static let cutHandshake = "closed by the server during the TLS handshake"
 
@@ -97,13 +99,13 @@ extension ServiceEndpoint {
                     address: address, reason: "no data was transferred for \(seconds) s")
             case .remoteConnectionClosed, .bodyLengthMismatch:
                 return ClientError.connectionLost(
-                    address: address, reason: "closed by the server")
+                    address: address, reason: Self.closed)
             default:
                 return ClientError.connectionLost(
                     address: address, reason: error.shortDescription)
             }
         case NIOSSLError.uncleanShutdown:
-            return ClientError.connectionLost(address: address, reason: "closed by the server")
+            return ClientError.connectionLost(address: address, reason: Self.closed)
         case NIOSSLError.handshakeFailed(.sslError([.eofDuringHandshake])):
             return ClientError.connectionLost(address: address, reason: Self.cutHandshake)
         case let error as NIOSSLError where "\(error)".contains("WRONG_VERSION_NUMBER"):

@@ -14,8 +14,8 @@ class Advice:
     def __init__(self, bench, installation):
         self._bench, self._installation = bench, installation
 
-    def expect_cause(self, code, after=()):
-        """Returns the cause once `health` leads with it, in a text that fits a terminal.
+    def expect_cause(self, *codes, after=()):
+        """Returns the cause once `health` leads with one of the codes, in a text that fits a terminal.
 
         `after`: the codes that may precede it.
         """
@@ -23,7 +23,7 @@ class Advice:
 
         def find():
             found[:] = [cause for cause in self._causes() if cause['code'] not in after]
-            return None if found and found[0]['code'] == code else f'health does not lead with {code}: {found}'
+            return None if found and found[0]['code'] in codes else f'health does not lead with {codes}: {found}'
         expect_in_time(find)
         text = self._client().run('health', status=PARTIAL)[0]
         for line in text.splitlines():

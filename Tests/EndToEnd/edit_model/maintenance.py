@@ -183,8 +183,10 @@ class Maintenance:
         while (added := put(f'2019/{count}')).root:
             count += 1
         expect('no-space' in str(added.answer.body), 'the write failed for another reason: %s', added)
-        # One of the unequal servers can fill before the others.
-        self._advice.run(self._advice.expect_cause('no_capacity', after=['misplaced'])['command'])
+        # One of the unequal servers can fill before the others. Smaller uploads than the last one may still fit.
+        is_used_up = not any(tier['bytes'] for tier in server.api.get_json('/capacity')['tiers'])
+        codes = ['no_capacity'] if is_used_up else ['no_capacity', 'nearly_full']
+        self._advice.run(self._advice.expect_cause(*codes, after=['misplaced'])['command'])
         self._follow('maintenance: Free space on a full cluster', 0, server, {
             'ingest-cli uploads abort ID': '', 'ROOT': twins[0]})
         expect(self._service.get('/catalog/thesis/versions'), 'the runbook has deleted a live version')

@@ -266,7 +266,8 @@ def uncommitted_objects_hide_no_change_of_the_page(bench):
         page.click('#upload-start')
         page.expect_text('#upload-status', 'Stored as version 3')
         expect_files(api, {'raw/a': b'object', 'b': b'mine'})
-        page.expect_no_complaints('/edits/remove', '/uploads')
+        # The page may request the draft's changes just after its commit.
+        page.expect_no_complaints('/edits/remove', '/uploads', '/drafts/changes')
 
 
 @mark('ci')

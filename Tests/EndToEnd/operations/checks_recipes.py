@@ -116,6 +116,17 @@ def a_command_outlasts_a_cut_tls_handshake(bench):
         expect(cluster.peers[0].name in listing, 'the peers are %s', listing)
 
 
+@mark('ci')
+def a_read_outlasts_the_loss_of_any_of_its_responses(bench):
+    with bench.daemon() as daemon:
+        daemon.api.request('PUT', '/add/set/file', body=b'content')
+        for position in range(3):
+            link, verdicts = Link(daemon.api.port), iter([0] * position + [None])
+            link.on_request = lambda _, verdicts=verdicts: next(verdicts, 0)
+            content = Client(bench, daemon.api).run('cat', 'set/file', address=f'http://127.0.0.1:{link.port}')[0]
+            expect(content == 'content', 'without response %d, the file has %r', position, content)
+
+
 @mark('full', release_build=True)
 def a_frozen_or_dead_server_leaves_the_load_balancer_and_a_restart_is_quick(bench):
     (source := bench.directory / 'file').write_bytes(random_bytes('restart', 20 * MIB))
@@ -148,6 +159,7 @@ def a_frozen_or_dead_server_leaves_the_load_balancer_and_a_restart_is_quick(benc
 
 CHECKS = [
     a_command_outlasts_a_cut_tls_handshake,
+    a_read_outlasts_the_loss_of_any_of_its_responses,
     a_frozen_or_dead_server_leaves_the_load_balancer_and_a_restart_is_quick,
     the_nginx_recipe_keeps_the_slash_in_a_name,
     transfers_through_the_load_balancer_outlast_a_rotation,
