@@ -75,7 +75,7 @@ import Testing
         try await run { api, _ in
             let admin = try await api.send(.put, "/add/data/f", body: "x")
             expectRefusal(admin, "admin")
-            #expect(admin.text.contains("--owner") && admin.text.contains("'lab'"))
+            #expect(admin.text.contains("dataset transfer") && admin.text.contains("'lab'"))
             let other = try await api.send(.put, "/add/data/f", as: "ingest", body: "x")
             expectRefusal(other, "ingest")
             #expect(!other.text.contains("lab") && !other.text.contains("ingest-cli"))
