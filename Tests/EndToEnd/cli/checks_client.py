@@ -465,8 +465,9 @@ def a_terminal_shows_how_an_add_goes_and_then_the_root(bench):
             expect(shares == sorted(shares) and shares[-1] < 100, 'the shares are %s', shares)
             passed = [len(match['passed']) / (match.end(3) - match.start('passed')) for match in matches]
             # The bar's width follows the numbers beside it.
-            expect(passed[0] < passed[-1] and passed[-1] >= 0.9, 'what passes: %s', bars)
-            expect(shares[-1] >= 90, 'the shares are %s', shares)
+            expect(all(abs(part - share / 100) < 0.1 for part, share in zip(passed, shares)), 'what passes: %s', bars)
+            # The upload can end at any time after the last redraw.
+            expect(shares[0] < 50 <= shares[-1], 'the shares are %s', shares)
             expect({match['total'] for match in matches} == {'%d MiB' % (size // MIB)}, 'of how much: %s', bars)
         for words, variables in (['--no-progress'], {}), ([], {'TERM': 'dumb'}):
             written, status = run_on_terminal(client, *add_in_a_second, *words, columns=100, **variables)
