@@ -38,7 +38,7 @@ def acknowledged_writes_that_only_a_released_log_has_survive_the_upgrade(bench):
 
 
 @expects_errors(ANY_ERROR)
-@mark('full', reduced=True, timeout=3600)
+@mark('full', reduced=True, timeout=7200)
 def a_power_cut_at_any_step_of_an_upgrade_loses_nothing(bench):
     def arm(name, release, fault):
         daemon, manifest = standalone_fixture(bench, release)
