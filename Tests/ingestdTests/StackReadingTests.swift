@@ -110,6 +110,24 @@ import Testing
         }
     }
 
+    @Test func theIndexOfASmallVersionNeedsNoWalkOfItsDataset() async throws {
+        try await InProcessAPI.run { api in
+            try await api.addTree(InProcessAPI.manyFiles, "name=d")
+            // The directory of the second form is merged into another, so no version reaches it.
+            for name in ["a", "b"] { try await api.put([name: name], "name=d&target=notes/") }
+            let root = try CID(await api.newestVersion(of: "d").pin.root)
+            let layers = try await api.daemon.peer.driver.read { state in
+                try state.indexedLayers(of: #require(state.root(root)).upload)
+            }
+            let catalog = api.daemon.reader.indexes
+            let downloadCount = catalog.downloadCount.load(ordering: .relaxed)
+            let top = try #require(layers.first { $0.root == root })
+            let index = try await IndexDerivation(top, catalog: catalog).complete()
+            #expect(try index.entry(for: root) != nil)
+            #expect(catalog.downloadCount.load(ordering: .relaxed) == downloadCount)
+        }
+    }
+
     @Test(arguments: [("set", true), ("copy", false)])
     func earlierVersionsInAStackAreVisibleOnlyWithItsDataset(name: String, isVisible: Bool)
         async throws

@@ -17,6 +17,8 @@ struct DerivedIndex: Sendable {
     var gap: (any Error)?
     /// The shards that had to be left out, entirely or in part.
     var skipped: Set<CID> = []
+    /// The last block that a scan has found.
+    var lastBlock: CID?
     /// Otherwise it is in a scratch file.
     var isInMemory = false
 }
@@ -46,11 +48,13 @@ struct IndexDerivation: Sendable {
     /// Lists no foreign block of a borrowed shard, as a stored index must. For a flat layout it
     /// lists exactly the live blocks.
     func complete() async throws -> IndexReader {
-        let all = try await scan(skipsUnreadable: false).reader
+        let scanned = try await scan(skipsUnreadable: false)
+        let all = scanned.reader
         let pin = try await shards.environment.driver.read { $0.savedPin(using: layout)?.record }
         let flat = pin?.layouts.first { $0.upload == layout }
         // Retained CAR blocks cannot be told from dead ones, so a layout that has any keeps both.
         if let flat, flat.liveByteCount == nil || !flat.hasOnlyReachableBlocks { return all }
+        if flat == nil, try await isSmallWrite(scanned) { return all }
         let index = catalog.open(all, of: IndexedLayer(id: layout, root: root), listsCopies: true)
         let selection = BlockSelection(scratch: scratch)
         try await index.walk(root, shards: shards, skipsUnlisted: flat == nil) {
@@ -58,6 +62,19 @@ struct IndexDerivation: Sendable {
         }
         if flat == nil, selection.count < all.entryCount { return try await heldPart(of: index) }
         return try await storage.workers.run { try selection.finish(root: root) }
+    }
+
+    /// Whether the layer is one small shard that was written for its root, and so has no foreign
+    /// block. Telling its dead blocks from the others would take a walk of the whole dataset.
+    private func isSmallWrite(_ scanned: DerivedIndex) async throws -> Bool {
+        guard scanned.lastBlock == root else { return false }
+        return try await shards.environment.driver.read { state in
+            // A layer that borrows a shard is stored with an index.
+            guard state.index(ofLayout: layout) == nil, let layer = state.layer(layout)
+            else { return false }
+            return !PinsetState.isTooLargeToScan(
+                shardCount: layer.shardCount, blockCount: layer.blockCount)
+        }
     }
 
     /// Lists whatever is readable, including dead blocks.
@@ -71,12 +88,14 @@ struct IndexDerivation: Sendable {
         let builder = IndexBuilder(scratch: scratch)
         var gap: (any Error)?
         var unreadable: [CID: Int] = [:]
+        var lastBlock: CID?
         let unchecked = try await uncheckedIndex()
         for (number, shard) in cids.enumerated() {
             try Task.checkCancellation()
             do {
                 let byteCount = try await shards.scan(shard) {
                     try await add($0, shard: number, to: builder)
+                    lastBlock = $0.last?.location.cid ?? lastBlock
                 }
                 try await budget?.spend(byteCount)
             } catch let error where error is BlockUnavailable || error is BlockDamaged {
@@ -96,7 +115,8 @@ struct IndexDerivation: Sendable {
             }
         }
         let reader = try await storage.workers.run { try builder.finish(root: root, shards: cids) }
-        return DerivedIndex(reader: reader, gap: gap, skipped: Set(unreadable.keys))
+        return DerivedIndex(
+            reader: reader, gap: gap, skipped: Set(unreadable.keys), lastBlock: lastBlock)
     }
 
     /// Empty for a shard whose holders are only offline, because the search reads all of its files.
