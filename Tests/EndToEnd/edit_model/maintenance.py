@@ -184,7 +184,8 @@ class Maintenance:
             count += 1
         expect('no-space' in str(added.answer.body), 'the write failed for another reason: %s', added)
         # One of the unequal servers can fill before the others. Smaller uploads than the last one may still fit.
-        is_used_up = not any(tier['bytes'] for tier in server.api.get_json('/capacity')['tiers'])
+        capacity = server.api.get_json('/health/report?refresh=true')['capacity']
+        is_used_up = not any(tier['bytes'] for tier in capacity['tiers'])
         codes = ['no_capacity'] if is_used_up else ['no_capacity', 'nearly_full']
         self._advice.run(self._advice.expect_cause(*codes, after=['misplaced'])['command'])
         self._follow('maintenance: Free space on a full cluster', 0, server, {
