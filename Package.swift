@@ -456,8 +456,8 @@ let package = Package(
         .testTarget(
             name: "IngestClientTests",
             dependencies: [
-                "AsyncSupport", "ImportPipeline", "IngestAPI", "IngestClient", "Multiformats",
-                "PosixIO",
+                "AsyncSupport", "ImportPipeline", "IngestAPI", "IngestClient", "LogTestSupport",
+                "Multiformats", "PosixIO",
             ]),
         .testTarget(
             name: "IngestServerTests",

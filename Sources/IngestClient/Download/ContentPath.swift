@@ -17,6 +17,11 @@ package struct ContentPath {
     /// What the service has answered for a reference; `nil` for a CID.
     package private(set) var resolution: ResolutionDocument?
 
+    /// The dataset, if the reference names no version and the newest one lacks S3 objects.
+    package var incompleteDataset: String? {
+        resolution?.incomplete == true ? resolution?.name : nil
+    }
+
     /// - Parameter resolve: Splits a reference into its root and path. It is not called for a CID.
     package init(_ argument: RawPath, resolve: (String) async throws -> ResolutionDocument)
         async throws

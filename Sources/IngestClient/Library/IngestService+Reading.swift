@@ -1,4 +1,5 @@
 import FileImport
+import IngestAPI
 import Multiformats
 
 /// An entry of a directory.
@@ -61,7 +62,7 @@ extension IngestService {
         async throws
     {
         try await withClient { client in
-            let content = try await Self.resolve(reference, client)
+            let content = try await Self.resolveWhole(reference, client)
             try await Download(content, client, ProgressMeter(), notify: onNotice).stream { bytes in
                 try CallerError.wrapping { try onBytes(bytes) }
             }
@@ -81,7 +82,7 @@ extension IngestService {
             guard !path.utf8.contains(0) else {
                 throw DownloadError.failed("a path cannot contain a NUL byte")
             }
-            let content = try await Self.resolve(reference, client)
+            let content = try await Self.resolveWhole(reference, client)
             var settings = Download.Settings()
             settings.resumes = options.resumes
             settings.selection = EntrySelection(
@@ -99,6 +100,19 @@ extension IngestService {
                 cid: download.item.cid, path: saved.description, fileCount: download.fileCount,
                 byteCount: download.byteCount)
         }
+    }
+
+    /// Refuses a name whose newest version lacks acknowledged S3 objects.
+    private static func resolveWhole(_ reference: String, _ client: ServiceClient) async throws
+        -> ContentPath
+    {
+        let content = try await resolve(reference, client)
+        guard let name = content.incompleteDataset else { return content }
+        throw ClientError.refused(
+            ErrorDocument(
+                .uncommittedObjects,
+                "'\(name)' has uncommitted S3 objects, which its newest version lacks; commit them "
+                    + "first, or read \(name)@latest to ignore them"))
     }
 
     private static func resolve(_ reference: String, _ client: ServiceClient) async throws

@@ -122,7 +122,7 @@ struct GetCommand: AsyncParsableCommand {
                 case .car: try await getArchive(path, client, meter, showsTotal: bar.isShown)
                 }
             }
-            if let found = path.resolution, found.incomplete == true, let name = found.name {
+            if let name = path.incompleteDataset {
                 throw CommandOutcome(.partial, DraftNotice.missingObjects(of: name))
             }
         }
