@@ -98,14 +98,9 @@ extension UploadMaker {
     ) async throws -> Outcome {
         let quota = options.owner == token?.owner ? token?.quotaByteCount : nil
         let destination = EditDestination(options: options, intent: intent, quotaByteCount: quota)
-        func open() async throws -> DatasetReader {
-            try await bases.reader.open(root) { state in
-                state.root(root).map { state.indexedLayers(of: $0.upload) } ?? []
-            }
-        }
-        try await editor.drafts.reader.checkNoObjectHides(root, addedWith: options, content: open)
+        try await checkNoObjectHides(root, addedWith: options)
         return try await editor.drafts.reader.attributes.adding(root, to: destination) { previous in
-            let content = try await open()
+            let content = try await open(root)
             var version = NewVersion(root: root, in: content, after: previous, to: destination)
             version.original = try await peer.driver.read {
                 $0.attributeSource(ofPinning: root, with: options, named: source)
@@ -116,6 +111,25 @@ extension UploadMaker {
                 .catalog(
                     change.map { .claimVersion(root, options, intent, $0) }
                         ?? .claimRoot(root, options, intent)))
+        }
+    }
+
+    /// A claim that moves to a dataset becomes its newest version, which no older object may hide.
+    package func checkNoObjectHides(_ claim: Claim, movedTo name: String) async throws {
+        var options = claim.options
+        (options.name, options.request) = (name, nil)
+        try await checkNoObjectHides(claim.root, addedWith: options)
+    }
+
+    private func checkNoObjectHides(_ root: CID, addedWith options: UploadOptions) async throws {
+        try await editor.drafts.reader.checkNoObjectHides(root, addedWith: options) {
+            try await open(root)
+        }
+    }
+
+    private func open(_ root: CID) async throws -> DatasetReader {
+        try await bases.reader.open(root) { state in
+            state.root(root).map { state.indexedLayers(of: $0.upload) } ?? []
         }
     }
 

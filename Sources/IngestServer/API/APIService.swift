@@ -137,7 +137,8 @@ package final class APIService: Sendable {
     package func makeResponder(
         adding routes: [Route], fetch: @escaping @Sendable (APICall) async throws -> Response?
     ) -> APIResponder {
-        let pins = PinRoutes(editor: listenerServices.editor, resolver: resolver, fetch: fetch)
+        let pins = PinRoutes(
+            editor: listenerServices.editor, maker: maker, resolver: resolver, fetch: fetch)
         var responder = partialResponder
         responder.table = RouteTable(responder.table.routes + pins.routes + routes)
         return responder

@@ -21,6 +21,9 @@ extension PinRoutes {
         if let shown = Claim.displayed(among: claims) {
             try Permission.change.check(
                 token, name: change.name ?? shown.options.name, owner: shown.owner)
+            if let name = change.name, name != shown.options.name {
+                try await maker.checkNoObjectHides(shown, movedTo: name)
+            }
             let mayRemove = Permission.remove.isGranted(to: token, on: shown)
             try await editor.perform(
                 .updateClaims(claims.map(\.id), change, mayRemove: mayRemove), changing: claims,

@@ -143,6 +143,20 @@ struct WriteOrderTests {
         }
     }
 
+    @Test(arguments: [("a", true), ("other", false)])
+    func aVersionThatMovesIntoTheDatasetIsNotHidden(key: String, isRefused: Bool) async throws {
+        try await run { api in
+            try await api.signed("PUT /data/\(key)", "older")
+            try await api.addTree(["a": "newer"], "name=staging")
+            let move = "/pins/staging?update=true&name=data"
+            let reply = try await api.send(.post, move)
+            #expect(reply.isProblem(.uncommittedObjects) == isRefused, "\(reply.text)")
+            try await api.edit("/drafts/commit?name=data")
+            if isRefused { try await api.perform(.post, move) }
+            #expect(try await api.send(.get, "/ipfs/data/a").text == "newer")
+        }
+    }
+
     @Test func theFirstVersionIsNotHiddenEither() async throws {
         try await InProcessAPI.run { api in
             try await api.signed("PUT /data")
