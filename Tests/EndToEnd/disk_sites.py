@@ -89,8 +89,7 @@ NOT_REACHED = {
         'ConfigurationEdit replace: saveFile', 'ConfigurationEdit replace: rename',
         'ConfigurationEdit replace: removeFile', 'ConfigurationEdit replace: synchronizeDirectory'),
     'only a command that prepares or recovers separate disks does it': (
-        'DiskAddition apply: makeDirectory', 'DiskAddition apply: makeDirectory 2',
-        'DiskAddition lock: DirectoryLock', 'DiskLabel save: saveFile',
+        'DiskAddition makeDirectory: makeDirectory', 'DiskAddition lock: DirectoryLock', 'DiskLabel save: saveFile',
         'NoShardsMarker save: saveFile', 'DiskRelabelling setFilesAsideIfUnknown: makeDirectory'),
     'only separate disks have copies of the root records': (
         'RecordFolder remove: removeFile', 'RecordFolder save: makeDirectory',

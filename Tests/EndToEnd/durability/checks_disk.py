@@ -209,6 +209,14 @@ class Ingest:
             if name != 'removed' or not self.removed:
                 expect(any(cid_from_text(root) in record for record in records), '%s has no root record', name)
 
+    def verify_facts(self, has_disk_failed):
+        """Also before a start. A removal succeeds without its facts only if the disk refuses them."""
+        pages = {path.name: path for path in self.daemon.directory.glob('facts/*') if path.suffix != '.new'}
+        for name, path in pages.items():
+            expect(path.stat().st_size, 'the page %s of the facts is empty', name)
+        if 'removed' in self.removed and not has_disk_failed:
+            expect('catalog-0' in pages, 'the acknowledged removal has no fact')
+
     def verify(self, roots):
         """On a disk that works again. `roots`: what every content's root is."""
         settings = (self.daemon.directory / 'ingestd.yaml').read_text()
@@ -330,6 +338,7 @@ def run(program, directory, fault=None, roots=None, lie=None, then=None, is_long
             daemon.environment = {}
             try:
                 ingest.verify_records()
+                ingest.verify_facts(has_disk_failed=bool(fault) and fault[0] in ('eio', 'full'))
                 daemon.start()
                 ingest.verify(roots)
             except TookTooLong:
