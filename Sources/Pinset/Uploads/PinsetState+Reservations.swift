@@ -127,8 +127,7 @@ extension PinsetState {
         _ request: AllocationRequest, with options: UploadOptions, replacing former: Reservation?
     ) throws(Refusal) -> Reservation {
         let (decision, policy) = try decide(request)
-        try checkProtection(
-            of: decision.chosen, for: request, policy, with: options, replacing: former)
+        try checkProtection(of: decision.chosen, for: request, policy, with: options)
         var kept = KeptDecision(
             logIndex: appliedIndex, logTime: logTime, upload: request.upload,
             shardNumber: request.shardNumber, shardByteCount: request.shardByteCount,

@@ -171,6 +171,26 @@ struct AutomaticRedundancyTests {
         #expect(outcome.refusal == nil)
     }
 
+    @Test(arguments: [1, 2])
+    func aFullServerRefusesNewHoldersForAShardThatWasPlacedWithoutIt(failedCount: Int) throws {
+        var cluster = try DatasetCluster(servers: "a", disks: 4, version: 10)
+        try cluster.join("b", diskCount: 1, capacity: Self.shardByteCount / 2)
+        var options = TestCluster.options("dataset", copies: 2)
+        options.request = ClaimRequest()
+        options.request?.refusesWeakerPlacement = true
+        let id = Names.upload("long")
+        try cluster.stop([Names.peer("b")])
+        try cluster.run(.openUpload(id, options))
+        try cluster.run(.reserveShard(id, number: 0, byteCount: Self.shardByteCount))
+        try cluster.start([Names.peer("b")])
+
+        let holders = try #require(cluster.state.reservation(id, number: 0)?.peers)
+        let failed = Array(holders.prefix(failedCount))
+        let outcome = cluster.log.run(.reallocateShard(id, number: 0, excluding: failed))
+
+        #expect(outcome.refusal == .weakerPlacement)
+    }
+
     /// Version 9 must still place it, so that its log replays.
     @Test(arguments: [9, 10])
     func aFullServerLeavesNoSpareUploadForTheNextWrite(version: Int) throws {
