@@ -103,8 +103,7 @@ let package = Package(
         .target(
             name: "ErasureCoding",
             dependencies: [
-                "CGaloisField", "Hashing", "Multiformats", "PosixIO", "ShardPlanner",
-                "ShardStorage",
+                "CGaloisField", "Multiformats", "PosixIO", "ShardPlanner", "ShardStorage",
                 "SharedBuffers",
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
@@ -414,7 +413,7 @@ let package = Package(
         .testTarget(
             name: "ErasureCodingTests",
             dependencies: [
-                "ErasureCoding", "Multiformats", "PosixIO", "ShardPlanner", "VectorInputs",
+                "ErasureCoding", "Multiformats", "ShardPlanner", "ShardStorage", "VectorInputs",
                 .product(name: "NIOCore", package: "swift-nio"),
             ], exclude: ["Vectors"]),
         .testTarget(

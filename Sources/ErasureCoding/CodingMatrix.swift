@@ -5,6 +5,9 @@ import SharedBuffers
 
 /// Computes some fragments of a shard from others, byte by byte over GF(256).
 package struct CodingMatrix: Sendable {
+    /// The tiles of twelve cells fit into a processor's second-level cache.
+    private static let tileByteCount = 32 << 10
+
     private let arithmetic: FieldArithmetic
     private let sourceCount: Int
     private let targetCount: Int
@@ -41,10 +44,21 @@ package struct CodingMatrix: Sendable {
     }
 
     /// Computes the targets in pooled memory. The sources must not be empty.
-    func cells(from sources: [UnsafeRawBufferPointer]) -> [ByteBuffer] {
-        let targets = (0..<targetCount).map { _ in AlignedBuffer.pooled(byteCount: sources[0].count)
+    ///
+    /// - Parameter observe: Receives consecutive tiles of all sources, followed by those of all targets.
+    func cells(
+        from sources: [UnsafeRawBufferPointer],
+        observe: ([UnsafeRawBufferPointer]) -> Void = { _ in }
+    ) -> [ByteBuffer] {
+        let width = sources[0].count
+        let targets = (0..<targetCount).map { _ in AlignedBuffer.pooled(byteCount: width) }
+        for start in stride(from: 0, to: width, by: Self.tileByteCount) {
+            let tile = start..<min(width, start + Self.tileByteCount)
+            let inputs = sources.map { UnsafeRawBufferPointer(rebasing: $0[tile]) }
+            let outputs = targets.map { UnsafeMutableRawBufferPointer(rebasing: $0.bytes[tile]) }
+            apply(to: inputs, into: outputs)
+            observe(inputs + outputs.map { UnsafeRawBufferPointer($0) })
         }
-        apply(to: sources, into: targets.map(\.bytes))
         return targets.map { ByteBuffer(sharing: $0, byteCount: $0.byteCount) }
     }
 }

@@ -8,10 +8,14 @@ import ShardPlanner
 package struct FragmentDecoder: Sendable {
     private let layout: FragmentLayout
     private let sources: [Int]
+    private let formats: [FragmentFormat]
     /// The matrix that computes each fragment.
     private let matrices: [CodingMatrix]
 
-    package init(_ layout: FragmentLayout, sources: [Int]) throws(ErasureError) {
+    /// - Parameter formats: Those of the sources, if they may differ from that of `layout`.
+    package init(_ layout: FragmentLayout, sources: [Int], formats: [FragmentFormat]? = nil)
+        throws(ErasureError)
+    {
         let codec = try ErasureCodec(dataCount: layout.dataCount, parityCount: layout.parityCount)
         var matrices: [CodingMatrix] = []
         for target in 0..<layout.fragmentCount {
@@ -19,6 +23,7 @@ package struct FragmentDecoder: Sendable {
         }
         self.layout = layout
         self.sources = sources
+        self.formats = formats ?? sources.map { _ in layout.format }
         self.matrices = matrices
     }
 
@@ -26,8 +31,7 @@ package struct FragmentDecoder: Sendable {
     package func rebuild(fragment: Int, row: Int, sections: [[UInt8]]) throws -> FragmentBlock {
         try Self.withPointers(to: sections[...]) { sections in
             let cell = matrices[fragment].cells(from: try verifiedCells(in: sections, row: row))[0]
-            return FragmentBlock.seal([.init(cell: cell, fragment: fragment, row: row, of: layout)]
-            )[0]
+            return FragmentBlock(cell: cell, fragment: fragment, row: row, of: layout)
         }
     }
 
@@ -66,13 +70,15 @@ package struct FragmentDecoder: Sendable {
         precondition(sections.count == sources.count, "one section for each source")
         let width = layout.cellRange(row: row).count
         let blockByteCount = FragmentLayout.prefixByteCount + width
-        if let index = FragmentBlock.firstCorrupt(of: sections, blockByteCount: blockByteCount) {
+        if let index = FragmentBlock.firstCorrupt(
+            of: sections, formats: formats, blockByteCount: blockByteCount)
+        {
             throw .corruptFragment(
                 number: sources[index], reason: "row \(row) does not match its checksum")
         }
-        for (number, section) in zip(sources, sections) {
-            let prefix = layout.cellPrefix(fragment: number, row: row)
-            guard section.suffix(blockByteCount).starts(with: prefix) else {
+        for (index, number) in sources.enumerated() {
+            let prefix = layout.converted(to: formats[index]).cellPrefix(fragment: number, row: row)
+            guard sections[index].suffix(blockByteCount).starts(with: prefix) else {
                 throw .corruptFragment(
                     number: number, reason: "row \(row) contains a cell of another position")
             }

@@ -3,26 +3,29 @@ import ShardPlanner
 
 /// Cuts a shard file into batches of rows while it is being written. It copies nothing.
 package struct FragmentEncoder: Sendable {
-    /// Fills the widest SHA-256 kernel. The batch is also the unit of hand-offs between threads and
-    /// of writes to peers, so it is no smaller on other processors.
-    private static let cellsPerBatch = 16
+    /// 3 MiB, or one row of a wider code. A batch is the unit of hand-offs between threads. A larger
+    /// one would leave the server as a burst that fills the link's queue.
+    private static let cellsPerBatch = 12
 
     private let codec: ErasureCodec
+    private let format: FragmentFormat
     private let rowsPerBatch: Int
     /// The bytes of the open batch.
     private var runs: [ByteBuffer] = []
     private var firstRow = 0
     private var byteCount = 0
 
-    package init(_ codec: ErasureCodec) {
+    package init(_ codec: ErasureCodec, format: FragmentFormat) {
         self.codec = codec
-        rowsPerBatch = (Self.cellsPerBatch + codec.fragmentCount - 1) / codec.fragmentCount
+        self.format = format
+        rowsPerBatch = max(1, Self.cellsPerBatch / codec.fragmentCount)
     }
 
     /// The layout of the bytes so far.
     package var layout: FragmentLayout {
         FragmentLayout(
-            dataCount: codec.dataCount, parityCount: codec.parityCount, shardByteCount: byteCount)
+            dataCount: codec.dataCount, parityCount: codec.parityCount, shardByteCount: byteCount,
+            format: format)
     }
 
     /// Retains the next bytes of the shard file and returns the batches that they complete.

@@ -31,7 +31,7 @@ package struct FragmentExtractor: Sendable {
         let data = try (isData ? fragment..<fragment + 1 : 0..<layout.dataCount).map {
             try layout.dataCell(fragment: $0, row: row) { [try read($0)] }
         }
-        let cell = isData ? data[0] : data.withReadableBytes(matrix.cells(from:))[0]
-        return FragmentBlock.seal([.init(cell: cell, fragment: fragment, row: row, of: layout)])[0]
+        let cell = isData ? data[0] : data.withReadableBytes { matrix.cells(from: $0) }[0]
+        return FragmentBlock(cell: cell, fragment: fragment, row: row, of: layout)
     }
 }

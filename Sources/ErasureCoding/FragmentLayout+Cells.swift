@@ -4,11 +4,21 @@ import ShardStorage
 import SharedBuffers
 
 extension FragmentLayout {
-    /// Format version, k, m and fragment number in one byte each, then the row, little-endian.
+    /// The format, k, m and fragment number, in one byte each.
+    func identity(fragment: Int) -> [UInt8] {
+        [format.rawValue, UInt8(dataCount), UInt8(parityCount), UInt8(fragment)]
+    }
+
+    /// The layout of the same cells in another format.
+    func converted(to format: FragmentFormat) -> FragmentLayout {
+        FragmentLayout(
+            dataCount: dataCount, parityCount: parityCount, shardByteCount: shardByteCount,
+            format: format)
+    }
+
+    /// The fragment's identity, then the row, little-endian.
     func cellPrefix(fragment: Int, row: Int) -> [UInt8] {
-        var bytes = [
-            FragmentTrailer.version, UInt8(dataCount), UInt8(parityCount), UInt8(fragment),
-        ]
+        var bytes = identity(fragment: fragment)
         withUnsafeBytes(of: UInt32(row).littleEndian) { bytes.append(contentsOf: $0) }
         return bytes
     }

@@ -1,8 +1,9 @@
 import Multiformats
-import NIOCore
 import ShardPlanner
 
 /// The last block of a fragment: everything needed to decode the shard without the cluster state.
+///
+/// In every format its CID is a SHA-256 digest, so the fragment's CID is bound to that of the shard.
 ///
 ///     0   "ingestd-fragment"
 ///     16  format version, k, m, fragment number    1 byte each
@@ -10,7 +11,6 @@ import ShardPlanner
 ///     24  length of the shard file                 8 bytes, little-endian
 ///     32  the CAR headers of the shard file        110 bytes
 package struct FragmentTrailer: Equatable, Sendable {
-    static let version: UInt8 = 1
     static let magic = Array("ingestd-fragment".utf8)
 
     package let layout: FragmentLayout
@@ -34,11 +34,12 @@ package struct FragmentTrailer: Equatable, Sendable {
     /// Verifies and decodes the bytes at `FragmentLayout.trailerSectionRange`.
     package init(section: [UInt8]) throws(ErasureError) {
         let corrupt = section.withUnsafeBytes {
-            FragmentBlock.firstCorrupt(of: [$0], blockByteCount: FragmentLayout.trailerByteCount)
+            FragmentBlock.firstCorrupt(
+                of: [$0], formats: [.sha256Cells], blockByteCount: FragmentLayout.trailerByteCount)
         }
         guard corrupt == nil else { throw .invalidTrailer(reason: "checksum mismatch") }
         let block = Array(section.suffix(FragmentLayout.trailerByteCount))
-        guard block.starts(with: Self.magic), block[16] == Self.version,
+        guard block.starts(with: Self.magic), let format = FragmentFormat(rawValue: block[16]),
             Self.littleEndian(block[20..<24]) == UInt64(FragmentLayout.cellByteCount)
         else { throw .invalidTrailer(reason: "unknown format") }
         let (data, parity, number) = (Int(block[17]), Int(block[18]), Int(block[19]))
@@ -48,18 +49,18 @@ package struct FragmentTrailer: Equatable, Sendable {
         else { throw .invalidTrailer(reason: "a field is out of range") }
         try self.init(
             layout: FragmentLayout(
-                dataCount: data, parityCount: parity, shardByteCount: Int(byteCount)),
+                dataCount: data, parityCount: parity, shardByteCount: Int(byteCount),
+                format: format),
             number: number, header: Array(block[32...]))
     }
 
     /// Returns the trailer block of any fragment of the same shard.
     package func block(forFragment number: Int) -> FragmentBlock {
-        var bytes = Self.magic
-        bytes += [Self.version, UInt8(layout.dataCount), UInt8(layout.parityCount), UInt8(number)]
+        var bytes = Self.magic + layout.identity(fragment: number)
         withUnsafeBytes(of: UInt32(FragmentLayout.cellByteCount).littleEndian) { bytes += $0 }
         withUnsafeBytes(of: UInt64(layout.shardByteCount).littleEndian) { bytes += $0 }
         bytes += header
-        return FragmentBlock.seal([.init(body: ByteBuffer(bytes: bytes))])[0]
+        return FragmentBlock(trailer: bytes)
     }
 
     private static func littleEndian(_ bytes: ArraySlice<UInt8>) -> UInt64 {

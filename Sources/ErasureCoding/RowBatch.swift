@@ -1,4 +1,3 @@
-import Hashing
 import NIOCore
 import ShardPlanner
 import ShardStorage
@@ -19,30 +18,42 @@ package struct RowBatch: Sendable {
     /// The memory for its data and parity cells, at most.
     package var byteCount: Int { rows.count * layout.fragmentCount * FragmentLayout.cellByteCount }
 
-    /// Computes parity on the calling thread, and starts computing the CIDs.
+    /// Computes the parity and the CIDs on the calling thread.
     ///
-    /// - Parameter completion: Receives, for each fragment, one block for each row.
-    package func encode(
-        ticket: HashTicket = HashTicket(),
-        completion: @escaping @Sendable ([[FragmentBlock]]) -> Void
-    ) {
-        let contents = rows.flatMap(cells(row:))
-        ticket.submit(contents.map(\.message)) { [count = layout.fragmentCount] digests in
-            let blocks = FragmentBlock.blocks(of: contents, digests: digests)
-            completion(
-                (0..<count).map { fragment in
-                    stride(from: fragment, to: blocks.count, by: count).map { blocks[$0] }
-                })
-        }
+    /// - Returns: For each fragment, one block for each row.
+    package func encode() -> [[FragmentBlock]] {
+        let encoded = rows.map(blocks(row:))
+        return (0..<layout.fragmentCount).map { fragment in encoded.map { $0[fragment] } }
     }
 
-    private func cells(row: Int) -> [FragmentBlock.Content] {
+    private func blocks(row: Int) -> [FragmentBlock] {
         let data = (0..<layout.dataCount).map {
             layout.dataCell(fragment: $0, row: row, read: slices(of:))
         }
-        let parity = data.withReadableBytes(codec.parity.cells(from:))
-        return (data + parity).enumerated().map {
-            FragmentBlock.Content(cell: $1, fragment: $0, row: row, of: layout)
+        let prefixes = (0..<layout.fragmentCount).map { layout.cellPrefix(fragment: $0, row: row) }
+        switch layout.format {
+        case .sha256Cells:
+            let parity = data.withReadableBytes { codec.parity.cells(from: $0) }
+            return FragmentBlock.cells(data + parity, prefixes: prefixes, format: layout.format)
+        case .xxh3Cells:
+            return checksummedBlocks(of: data, prefixes: prefixes)
+        }
+    }
+
+    /// Updates the checksums with each tile of the row while that is in the processor's cache.
+    private func checksummedBlocks(of data: [ByteBuffer], prefixes: [[UInt8]]) -> [FragmentBlock] {
+        let checksums = prefixes.map { prefix in
+            let checksum = CellChecksum()
+            prefix.withUnsafeBytes(checksum.append)
+            return checksum
+        }
+        let parity = data.withReadableBytes { sources in
+            codec.parity.cells(from: sources) { tiles in
+                for (checksum, tile) in zip(checksums, tiles) { checksum.append(tile) }
+            }
+        }
+        return (data + parity).enumerated().map { number, cell in
+            FragmentBlock(cid: checksums[number].cid, prefix: prefixes[number], body: cell)
         }
     }
 

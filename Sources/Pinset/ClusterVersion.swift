@@ -1,13 +1,13 @@
 import Multiformats
+import ShardPlanner
 
 /// Versions of the replicated state's formats and rules (RFC 0015).
 package enum ClusterVersion {
     /// The version of an empty state, and of peers that advertise none.
     package static let first = 1
     /// The highest version that this program supports.
-    package static let newest = 10
-    /// The versions at which a daemon serves requests: its own, and that of the previous release. On an
-    /// older state, it only upgrades.
+    package static let newest = 11
+    /// The versions at which a daemon serves requests. On an older state, it only upgrades.
     package static let served = 9...newest
 }
 
@@ -52,10 +52,21 @@ extension Command {
         where commit.intent != nil || commit.liveByteCount != nil || commit.fileCount != nil: 2
         case .openUpload(_, let options)
         where options.purpose != .content || options.base != nil || options.policy.erasure != nil: 2
-        case .sealFragments, .reuseShards, .releaseShards, .switchLayouts, .attachIndex,
+        case .sealFragments(_, _, let coded): coded.format.requiredVersion
+        case .reuseShards, .releaseShards, .switchLayouts, .attachIndex,
             .discardIndex, .beginRepair, .finishRepair, .retireForms, .commitUploads:
             2
         default: ClusterVersion.first
+        }
+    }
+}
+
+extension FragmentFormat {
+    /// The lowest cluster version whose peers can store and read such fragments.
+    var requiredVersion: Int {
+        switch self {
+        case .sha256Cells: 2
+        case .xxh3Cells: 11
         }
     }
 }

@@ -93,7 +93,7 @@ package enum Command: Equatable, Sendable {
     /// Records the new replica or fragment and completes the upload.
     case finishRepair(UploadID, receipts: [Receipt])
     /// Completes a conversion: drops every form of a shard but one, where `nil` means replicas.
-    case retireForms(CID, keeping: ErasureScheme?)
+    case retireForms(CID, keeping: FragmentCode?)
 
     // Copies
 

@@ -324,7 +324,7 @@ package struct ShardPlacementPlan: Sendable {
     ) throws(AllocationError) -> [PeerID] {
         let form = policy.redundancy.forShard(fileByteCount: fileByteCount)
         let byteCount =
-            form.scheme?.layout(shardByteCount: fileByteCount).fileByteCount ?? fileByteCount
+            form.scheme?.largestFragmentByteCount(shardByteCount: fileByteCount) ?? fileByteCount
         let chosen = try allocate(
             AllocationRequest(
                 upload: upload, shardNumber: number, shardByteCount: byteCount,

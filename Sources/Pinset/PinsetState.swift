@@ -212,7 +212,7 @@ package struct PinsetState: Sendable {
             case .beginRepair(let id, let request): return try beginRepair(id, request)
             case .finishRepair(let id, let receipts):
                 return try finishRepair(id, receipts: receipts)
-            case .retireForms(let shard, let scheme): return try retireForms(shard, keeping: scheme)
+            case .retireForms(let shard, let code): return try retireForms(shard, keeping: code)
             case .activateVersion(let version, let members):
                 return try activateVersion(version, members: members)
             case .resetTime(let time): return resetTime(to: time)

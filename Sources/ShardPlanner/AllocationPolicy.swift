@@ -79,6 +79,6 @@ package struct AllocationPolicy: Hashable, Sendable {
     package func reservedByteCount(forShard fileByteCount: Int) -> Int {
         guard let erasure else { return fileByteCount }
         let replica = min(fileByteCount, ErasureScheme.smallestShardByteCount)
-        return max(replica, erasure.layout(shardByteCount: fileByteCount).fileByteCount)
+        return max(replica, erasure.largestFragmentByteCount(shardByteCount: fileByteCount))
     }
 }

@@ -45,8 +45,9 @@ package struct ErasureScheme: Hashable, Sendable, CustomStringConvertible {
     /// The number of replicas that tolerates as many losses as this many distinct fragments.
     package func strength(fragments: Int) -> Int { max(0, fragments - dataCount + 1) }
 
-    package func layout(shardByteCount: Int) -> FragmentLayout {
-        FragmentLayout(
-            dataCount: dataCount, parityCount: parityCount, shardByteCount: shardByteCount)
+    /// The length of each fragment file in the largest format, which reservations must cover.
+    package func largestFragmentByteCount(shardByteCount: Int) -> Int {
+        FragmentCode(self, format: .sha256Cells).layout(shardByteCount: shardByteCount)
+            .fileByteCount
     }
 }

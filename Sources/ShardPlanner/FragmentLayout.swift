@@ -4,7 +4,7 @@ import Multiformats
 ///
 /// The shard file is cut into rows of `dataCount` cells. The last row has shorter cells, so padding
 /// is less than `dataCount` bytes. A fragment is itself a shard file, with one raw block per row and
-/// a trailer block. All fragments of a shard have the same size and offsets.
+/// a trailer block. All fragments of a coding have the same size and offsets.
 package struct FragmentLayout: Equatable, Sendable {
     /// Consecutive shard bytes within one cell of a data fragment.
     package struct Piece: Equatable, Sendable {
@@ -23,23 +23,25 @@ package struct FragmentLayout: Equatable, Sendable {
     /// The position that precedes each cell in its block and makes the block unique.
     package static let prefixByteCount = 8
     package static let trailerByteCount = 32 + headerByteCount
-    /// Every CID in a fragment is a CIDv1 with a SHA-256 digest.
+    /// The trailer and the list nodes have a CIDv1 with a SHA-256 digest.
     package static let cidByteCount = 36
 
     package let dataCount: Int
     package let parityCount: Int
     /// Length of the shard file.
     package let shardByteCount: Int
+    package let format: FragmentFormat
 
     package static func isValid(dataCount: Int, parityCount: Int) -> Bool {
         dataCount >= 1 && parityCount >= 1 && dataCount <= maximumFragmentCount - parityCount
     }
 
-    package init(dataCount: Int, parityCount: Int, shardByteCount: Int) {
+    package init(dataCount: Int, parityCount: Int, shardByteCount: Int, format: FragmentFormat) {
         precondition(dataCount >= 1 && shardByteCount >= 0, "invalid fragment layout")
         self.dataCount = dataCount
         self.parityCount = parityCount
         self.shardByteCount = shardByteCount
+        self.format = format
     }
 
     package var fragmentCount: Int { dataCount + parityCount }
@@ -63,10 +65,17 @@ package struct FragmentLayout: Equatable, Sendable {
         let blocks =
             cellSectionsByteCount(before: rowCount) + Self.sectionByteCount(Self.trailerByteCount)
         let listNodes =
-            fullLeaves * Self.fullLeafByteCount + Self.listSectionByteCount(links: rest + 1)
-            + (depth == 2 ? Self.listSectionByteCount(links: fullLeaves + 1) : 0)
-        let index = 30 + 40 * (blockCount + fullLeaves + depth)
-        return Self.headerByteCount + blocks + listNodes + index
+            fullLeaves * fullLeafByteCount + listSectionByteCount(cells: rest, others: 1)
+            + (depth == 2 ? listSectionByteCount(cells: 0, others: fullLeaves + 1) : 0)
+        return Self.headerByteCount + blocks + listNodes
+            + indexByteCount(otherSectionCount: 1 + fullLeaves + depth)
+    }
+
+    /// The index has a head for each hash function, and a digest and an offset for each section.
+    private func indexByteCount(otherSectionCount: Int) -> Int {
+        let functionCount = format == .xxh3Cells && rowCount > 0 ? 2 : 1
+        let cellRows = (format.cellDigestByteCount + 8) * rowCount
+        return 6 + 24 * functionCount + cellRows + 40 * otherSectionCount
     }
 
     // MARK: Offsets
@@ -80,7 +89,7 @@ package struct FragmentLayout: Equatable, Sendable {
     /// A row's CAR section in a fragment file: length, CID, prefix and cell.
     package func sectionRange(row: Int) -> Range<Int> {
         let start = sectionOffset(block: row)
-        return start..<start + Self.sectionByteCount(Self.prefixByteCount + cellWidth(row: row))
+        return start..<start + cellSectionByteCount(width: cellWidth(row: row))
     }
 
     package func cellRange(row: Int) -> Range<Int> {
@@ -114,10 +123,17 @@ package struct FragmentLayout: Equatable, Sendable {
         return pieces
     }
 
-    /// Length of the CAR section of a fragment's block.
+    /// Length of the CAR section of a trailer or list node.
     package static func sectionByteCount(_ blockByteCount: Int) -> Int {
-        let content = cidByteCount + blockByteCount
-        return Varint.byteCount(UInt64(content)) + content
+        framed(cidByteCount + blockByteCount)
+    }
+
+    private func cellSectionByteCount(width: Int) -> Int {
+        Self.framed(format.cellCIDByteCount + Self.prefixByteCount + width)
+    }
+
+    private static func framed(_ contentByteCount: Int) -> Int {
+        Varint.byteCount(UInt64(contentByteCount)) + contentByteCount
     }
 
     private func cellWidth(row: Int) -> Int {
@@ -128,23 +144,34 @@ package struct FragmentLayout: Equatable, Sendable {
     private func sectionOffset(block: Int) -> Int {
         let leaves = max(block - 1, 0) / ListNode.maximumLinks
         return Self.headerByteCount + cellSectionsByteCount(before: block)
-            + leaves * Self.fullLeafByteCount
+            + leaves * fullLeafByteCount
     }
 
     private func cellSectionsByteCount(before block: Int) -> Int {
         guard block > 0 else { return 0 }
-        return (block - 1) * Self.sectionByteCount(Self.prefixByteCount + Self.cellByteCount)
-            + Self.sectionByteCount(Self.prefixByteCount + cellWidth(row: block - 1))
+        return (block - 1) * cellSectionByteCount(width: Self.cellByteCount)
+            + cellSectionByteCount(width: cellWidth(row: block - 1))
     }
 
-    private static let fullLeafByteCount = listSectionByteCount(links: ListNode.maximumLinks)
+    private var fullLeafByteCount: Int {
+        listSectionByteCount(cells: ListNode.maximumLinks, others: 0)
+    }
 
-    /// A DAG-CBOR map entry has a 1-byte key head, a decimal key and a 41-byte link.
-    private static func listSectionByteCount(links: Int) -> Int {
+    /// A DAG-CBOR map entry has a 1-byte key head, a decimal key and a link.
+    private func listSectionByteCount(cells: Int, others: Int) -> Int {
+        let links = cells + others
         let head = links < 24 ? 1 : links < 256 ? 2 : 3
-        var digits = links
-        for power in [10, 100, 1000] where links > power { digits += links - power }
-        return sectionByteCount(head + 42 * links + digits)
+        let digits = links + max(0, links - 10) + max(0, links - 100) + max(0, links - 1000)
+        let targets =
+            cells * Self.linkByteCount(format.cellCIDByteCount)
+            + others * Self.linkByteCount(Self.cidByteCount)
+        return Self.sectionByteCount(head + links + digits + targets)
+    }
+
+    /// The tag, and a byte string with a zero byte before the CID.
+    private static func linkByteCount(_ cidByteCount: Int) -> Int {
+        let stringByteCount = 1 + cidByteCount
+        return 2 + (stringByteCount < 24 ? 1 : 2) + stringByteCount
     }
 
     private static func divideRoundingUp(_ value: Int, by divisor: Int) -> Int {

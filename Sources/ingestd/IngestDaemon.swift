@@ -8,6 +8,7 @@ import PeerRuntime
 import PeerTransport
 import Pinset
 import PosixIO
+import ShardStorage
 import Telemetry
 
 @main
@@ -29,6 +30,7 @@ struct IngestDaemon: AsyncParsableCommand {
         do {
             var command = try parseNamingUnknownOptions(Array(CommandLine.arguments.dropFirst()))
             try MissingAlgorithms.check()
+            try XXHashLibrary.check()
             if var asynchronous = command as? any AsyncParsableCommand {
                 try await asynchronous.run()
             } else {

@@ -1,6 +1,6 @@
 import Testing
 
-/// A daemon serves cluster versions 9 and 10. The rules of earlier ones exist only for a replay.
+/// A daemon serves cluster versions 9 to 11. The rules of earlier ones exist only for a replay.
 struct ClusterVersionTests {
     @Test func onlyReplayRulesNameAnEarlierVersion() throws {
         let comparison = /[cC]lusterVersion\W*\s[<>=!]=?\s[1-9]\b|require\(\s*version: [1-9]\b/

@@ -49,6 +49,7 @@ struct DiskSeamTests {
         ],
         "not a file operation": [
             "ErasureCoding/FieldArithmetic.swift: guard let address = dlsym(handle, name) else { throw LoaderError() }",
+            "ShardStorage/Format/XXHashLibrary.swift: guard let address = dlsym(handle, name) else { throw LoaderError() }",
             "SystemCodecs/StreamDecoder.swift: guard let handle, let address = dlsym(handle, name) else {",
             "Zstandard/ZstdLibrary.swift: guard let address = dlsym(handle, name) else { throw loaderError() }",
             "IPFSServer/Content/KuboContentRoutes.swift: try await listing.write(to: $0, opening: open)",

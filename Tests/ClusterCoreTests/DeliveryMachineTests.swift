@@ -67,7 +67,7 @@ struct DeliveryMachineTests {
             let reservation = try #require(state.reservation(upload, number: 0))
             var machine = DeliveryMachine(
                 upload: upload, number: 0, shard: shard, fragments: fragments,
-                coordinator: coordinator,
+                format: .sha256Cells, coordinator: coordinator,
                 streams: DeliveryMachine.streamTargets(
                     of: reservation, coordinator: coordinator, in: state))
             var events: [DeliveryMachine.Event] = [.start]

@@ -27,7 +27,8 @@ struct DiskDeliveryTests {
         cluster.apply(.openUpload(upload, options))
         cluster.apply(.reserveShard(upload, number: 0, byteCount: 1 << 20))
         var machine = DeliveryMachine(
-            upload: upload, number: 0, shard: shard, coordinator: cluster.peers[0])
+            upload: upload, number: 0, shard: shard, format: .xxh3Cells,
+            coordinator: cluster.peers[0])
         var events: [DeliveryMachine.Event] = [.start]
         while let event = events.popLast() {
             for action in machine.step(event, in: cluster.state) {

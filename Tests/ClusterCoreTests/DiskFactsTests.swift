@@ -79,20 +79,43 @@ struct DiskFactsTests {
 
     @Test func fragmentsThatShareTheirDisksGetOneEach() throws {
         let cluster = try ClusterOfDisks(diskCounts: [2])
-        let scheme = try ErasureScheme(dataCount: 2, parityCount: 1)
+        let code = FragmentCode(try ErasureScheme(parsing: "2+1"), format: .xxh3Cells)
         let shard = ShardDescription(
             cid: try StoreFixture.block("shard").cid, blockCount: 1, payloadByteCount: 100_000,
             fileByteCount: 100_100, depth: 1)
         let files = try (0..<2).map {
             FoundFile(
                 try StoreFixture.block("fragment \($0)").cid, generation: 0,
-                position: FragmentPosition(of: shard.cid, scheme, number: $0))
+                position: FragmentPosition(of: shard.cid, code, number: $0))
         }
         var survey = Self.survey(of: cluster)
         for disk in cluster.disks[0] { survey.files[disk] = files }
         let coding = try #require(DiskInventory([survey]).files(of: shard).codings.first)
         #expect(coding.receipts.map(\.count) == [1, 1, 0])
         #expect(Set(coding.receipts.joined().map(\.peer)) == Set(cluster.disks[0]))
+    }
+
+    @Test func aRebuildKeepsTheCodingsOfBothFormatsApart() throws {
+        let cluster = try ClusterOfDisks(diskCounts: [3])
+        let scheme = try ErasureScheme(parsing: "2+1")
+        let shard = ShardDescription(
+            cid: try StoreFixture.block("shard").cid, blockCount: 1, payloadByteCount: 100_000,
+            fileByteCount: 100_100, depth: 1)
+        let codes = FragmentFormat.allCases.map { FragmentCode(scheme, format: $0) }
+        var survey = Self.survey(of: cluster)
+        for (number, disk) in cluster.disks[0].enumerated() {
+            survey.files[disk] = try codes.map { code in
+                FoundFile(
+                    try StoreFixture.block("fragment \(number) of \(code)").cid, generation: 0,
+                    position: FragmentPosition(of: shard.cid, code, number: number))
+            }
+        }
+        let codings = DiskInventory([survey]).files(of: shard).codings
+        #expect(codings.map(\.code) == codes)
+        for coding in codings {
+            let size = coding.code.layout(shardByteCount: shard.fileByteCount).fileByteCount
+            #expect(coding.receipts.map { $0.map(\.fileByteCount) } == [[size], [size], [size]])
+        }
     }
 
     @Test func aDiskThatMissedAChangeAndItsReversalOutranksOneWithOnlyTheChange() async throws {

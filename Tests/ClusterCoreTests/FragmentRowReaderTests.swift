@@ -28,20 +28,21 @@ private final class MemoryFragments: FragmentFiles {
         let shard = ShardDescription(
             cid: staged.cid, blockCount: 2, payloadByteCount: staged.payloadByteCount,
             fileByteCount: staged.fileByteCount, depth: 1)
-        let (file, scheme) = (try staged.open(), try ErasureScheme(parsing: "2+2"))
+        let file = try staged.open()
+        let code = FragmentCode(try ErasureScheme(parsing: "2+2"), format: .xxh3Cells)
         let holder = try StoreFixture.options("").coordinator
         let fragments = try await SpooledFragment.describeAll(
-            of: file, shard: shard, scheme: scheme, workers: fixture.workers)
+            of: file, shard: shard, code: code, workers: fixture.workers)
         var streams: [[UInt8]] = []
         for number in fragments.indices {
             let body = try SpooledFragment(
-                number, of: file, scheme: scheme, workers: fixture.workers)
+                number, of: file, code: code, workers: fixture.workers)
             streams.append(try await body.reduce(into: [UInt8]()) { $0 += Array(buffer: $1) })
         }
         self.fixture = fixture
         self.streams = streams
         sources = FragmentSources(
-            shard: shard, scheme: scheme,
+            shard: shard, code: code,
             candidates: fragments.enumerated().map {
                 FragmentSources.Source(number: $0, fragment: $1.cid, holder: holder, isGood: true)
             })

@@ -171,16 +171,19 @@ struct RepairScenario {
         case .assemble(let slot), .rebuild(_, _, let slot), .decode(_, let slot),
             .adopt(_, _, let slot):
             return .stored(receipt(slot.file, on: peer))
-        case .encode(_, let scheme, let targets, let slot):
-            let layout = scheme.layout(shardByteCount: slot.file.fileByteCount)
+        case .encode(_, let code, let targets, let slot):
+            let layout = code.layout(shardByteCount: slot.file.fileByteCount)
             let fragments = try targets.indices.map {
                 ShardDescription(
-                    cid: try StoreFixture.block("\(slot.file.cid) \(scheme) \($0)").cid,
+                    cid: try StoreFixture.block("\(slot.file.cid) \(code) \($0)").cid,
                     blockCount: layout.blockCount, payloadByteCount: layout.payloadByteCount,
                     fileByteCount: layout.fileByteCount, depth: layout.depth)
             }
             let receipts = zip(fragments, targets).map { receipt($0, on: $1.peer) }
-            return .encoded(CodedShard(shard: slot.file, fragments: fragments, receipts: receipts))
+            return .encoded(
+                CodedShard(
+                    shard: slot.file, fragments: fragments, format: code.format, receipts: receipts)
+            )
         case .name: preconditionFailure("only a recovery creates placeholders")
         case .inspect, .inspectKept: return .verified(isIntact: true)
         case .catchUp, .verify, .pace: return .done

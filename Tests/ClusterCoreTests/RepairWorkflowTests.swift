@@ -129,7 +129,8 @@ struct RepairWorkflowTests {
         }
         try cluster.run(seconds: 200)
         let after = try #require(cluster.state.shard(cid))
-        #expect(cluster.startedJobs.last == .retire(cid, keeping: after.redundancy.scheme))
+        let code = after.redundancy.scheme.map(cluster.state.newCode)
+        #expect(cluster.startedJobs.last == .retire(cid, keeping: code))
         #expect(before.copies.allSatisfy { after.copies.contains($0) })
         #expect(before.codings.allSatisfy { after.codings.contains($0) })
     }

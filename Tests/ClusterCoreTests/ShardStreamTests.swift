@@ -120,21 +120,24 @@ struct ShardStreamTests {
         #expect(StreamAdmission(streamCount: 64, limits: limits).admit())
     }
 
-    @Test(arguments: [(1, 70_000), (5, 700_001)])
-    func streamedAndSpooledFragmentsAreEqual(blockCount: Int, byteCount: Int) async throws {
-        let scheme = try ErasureScheme(dataCount: 3, parityCount: 2)
+    @Test(arguments: [(1, 70_000), (5, 700_001)], FragmentFormat.allCases)
+    func streamedAndSpooledFragmentsAreEqual(blocks: (Int, Int), format: FragmentFormat)
+        async throws
+    {
+        let (blockCount, byteCount) = blocks
+        let code = try Self.code("3+2", format: format)
         let streams = Dictionary(uniqueKeysWithValues: (0..<5).map { ($0, makeStream(into: $0)) })
         var fragments: [ShardDescription] = []
-        let tap = try FragmentTap(scheme, streams: streams, hashers: fixture.workers) {
+        let tap = try FragmentTap(code, streams: streams, hashers: fixture.workers) {
             fragments = $0
         }
         let staged = try await write(blockCount, of: byteCount, tap)
         try #require(fragments.count == 5)
-        #expect(try await describeFragments(of: staged, scheme) == fragments)
+        #expect(try await describeFragments(of: staged, code) == fragments)
         for (number, stream) in streams {
             _ = try await stream.finish(as: fragments[number].cid)
             let body = try SpooledFragment(
-                number, of: staged.open(), scheme: scheme, workers: fixture.workers)
+                number, of: staged.open(), code: code, workers: fixture.workers)
             let spooled = try await receive(body, into: 10 + number)
             #expect(spooled.shardDescription == fragments[number])
             #expect(try load(spooled.path) == load(receivedPath(number)))
@@ -143,10 +146,10 @@ struct ShardStreamTests {
 
     @Test(arguments: [0, 64 << 20])
     func batchesKeepTheirOrderAndReleaseTheBudget(spareByteCount: Int) async throws {
-        let (spare, scheme) = (Quota(spareByteCount), try ErasureScheme(parsing: "2+6"))
+        let (spare, code) = (Quota(spareByteCount), try Self.code("2+6"))
         let hashers = try WorkerPool(name: "encoder", threadCount: 4)
         var fragments: [ShardDescription] = []
-        let tap = try FragmentTap(scheme, streams: [:], hashers: hashers, budget: spare) {
+        let tap = try FragmentTap(code, streams: [:], hashers: hashers, budget: spare) {
             fragments = $0
         }
         let staged = try await write(5, of: 900_001, tap)
@@ -154,7 +157,7 @@ struct ShardStreamTests {
         #expect(spare.acquire(spareByteCount) && !spare.acquire())
         for number in [1, 7] {
             let body = try SpooledFragment(
-                number, of: staged.open(), scheme: scheme, workers: fixture.workers)
+                number, of: staged.open(), code: code, workers: fixture.workers)
             #expect(try await receive(body, into: number).shardDescription == fragments[number])
         }
     }
@@ -168,7 +171,7 @@ struct ShardStreamTests {
             throw CancellationError()
         }
         let tap = try FragmentTap(
-            ErasureScheme(parsing: "4+2"), streams: [5: stream], hashers: fixture.workers
+            Self.code("4+2"), streams: [5: stream], hashers: fixture.workers
         ) { _ in }
         defer { tap.cancel() }
         try await tap.append(ByteBuffer(repeating: 1, count: 3 << 20))
@@ -178,7 +181,7 @@ struct ShardStreamTests {
     @Test func aReceiverWithoutHashersWritesTheSameFragment() async throws {
         let staged = try await write(2, of: 700_001, ReplicaTap(streams: []))
         let body = try SpooledFragment(
-            2, of: staged.open(), scheme: ErasureScheme(parsing: "2+1"), workers: fixture.workers)
+            2, of: staged.open(), code: Self.code("2+1"), workers: fixture.workers)
         let writer = try await fixture.store.staging.ownFragments.makeWriter(
             upload: "sent", number: 0)
         let receiver = ShardReceiver(.stream, writer: writer, hashers: nil) { $0 }
@@ -187,11 +190,34 @@ struct ShardStreamTests {
         #expect(try load(own.path) == load(verified.path))
     }
 
+    @Test(arguments: FragmentFormat.allCases)
+    func aHolderAndAScrubFindACorruptCell(format: FragmentFormat) async throws {
+        let staged = try await write(2, of: 700_001, ReplicaTap(streams: []))
+        let code = try Self.code("2+1", format: format)
+        let body = try SpooledFragment(2, of: staged.open(), code: code, workers: fixture.workers)
+        let stored = try await receive(body, into: 0)
+        func inspect() throws {
+            let inspection = try ShardInspection(stored.open(), stored.shardDescription)
+            while try inspection.advance() > 0 {}
+        }
+        try inspect()
+        let offset = code.layout(shardByteCount: staged.fileByteCount).cellRange(row: 1).lowerBound
+        let flipped = try load(stored.path).readableBytesView[offset] ^ 1
+        try FileDescriptor(stored.path, for: .update).writeAll([flipped], at: offset)
+        #expect(throws: ShardFileError.self) { try inspect() }
+
+        var bytes = try await body.reduce(into: [UInt8]()) { $0 += Array(buffer: $1) }
+        bytes[offset - ShardFormat.firstSectionOffset] ^= 1
+        await #expect(throws: ShardContentError.self) {
+            try await receive(PieceQueue([ByteBuffer(bytes: bytes)]), into: 1)
+        }
+    }
+
     @Test func aCorruptSpoolIsNotEncoded() async throws {
         let staged = try await write(1, of: 70_000, ReplicaTap(streams: []))
         try FileDescriptor(staged.path, for: .update).writeAll([0xff], at: 5000)
         await #expect(throws: ShardFileError.self) {
-            try await describeFragments(of: staged, ErasureScheme(dataCount: 2, parityCount: 1))
+            try await describeFragments(of: staged, Self.code("2+1"))
         }
     }
 
@@ -215,6 +241,12 @@ struct ShardStreamTests {
     }
 
     // MARK: Fixtures
+
+    private static func code(_ scheme: String, format: FragmentFormat = .xxh3Cells) throws
+        -> FragmentCode
+    {
+        FragmentCode(try ErasureScheme(parsing: scheme), format: format)
+    }
 
     private func transfer(attempt: UInt64) -> ShardTransfer {
         ShardTransfer(
@@ -269,10 +301,10 @@ struct ShardStreamTests {
     }
 
     private func describeFragments(
-        of staged: StagedShard, _ scheme: ErasureScheme
+        of staged: StagedShard, _ code: FragmentCode
     ) async throws -> [ShardDescription] {
         try await SpooledFragment.describeAll(
-            of: staged.open(), shard: staged.shardDescription, scheme: scheme,
+            of: staged.open(), shard: staged.shardDescription, code: code,
             workers: fixture.workers)
     }
 

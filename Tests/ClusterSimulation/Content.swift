@@ -84,11 +84,13 @@ final class Content {
         return page
     }
 
-    static func fragments(of shard: ShardDescription, _ scheme: ErasureScheme) -> [ShardDescription]
-    {
-        let layout = scheme.simulatedLayout(shard.fileByteCount)
-        let words = [word(of: shard.cid), UInt64(scheme.dataCount), UInt64(scheme.parityCount)]
-        return (0..<scheme.fragmentCount).map {
+    static func fragments(of shard: ShardDescription, _ code: FragmentCode) -> [ShardDescription] {
+        let layout = code.layout(shardByteCount: shard.fileByteCount)
+        let words = [
+            word(of: shard.cid), UInt64(layout.dataCount), UInt64(layout.parityCount),
+            UInt64(code.format.rawValue),
+        ]
+        return (0..<layout.fragmentCount).map {
             ShardDescription(
                 cid: cid(.dagCBOR, words + [UInt64($0)]), blockCount: layout.blockCount,
                 payloadByteCount: layout.payloadByteCount, fileByteCount: layout.fileByteCount,
@@ -120,11 +122,4 @@ extension Sequence<Block> {
 
     /// The framing makes a full shard exceed its first reservation.
     var fileByteCount: Int { byteCount + byteCount / 50 + 200 }
-}
-
-extension ErasureScheme {
-    func simulatedLayout(_ shardByteCount: Int) -> FragmentLayout {
-        FragmentLayout(
-            dataCount: dataCount, parityCount: parityCount, shardByteCount: shardByteCount)
-    }
 }

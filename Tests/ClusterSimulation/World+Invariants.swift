@@ -154,7 +154,7 @@ extension World {
     func checkIsReserved(_ fileByteCount: Int, at place: Place) {
         guard let upload = unsealedUpload(at: place) else { return }
         let needed =
-            upload.options.policy.erasure?.simulatedLayout(fileByteCount).fileByteCount
+            upload.options.policy.erasure?.largestFragmentByteCount(shardByteCount: fileByteCount)
             ?? fileByteCount
         if needed > truth.reservation(place.upload, number: place.number)?.byteCount ?? 0 {
             report("shard \(place.number) of upload \(place.upload) exceeds its reservation")

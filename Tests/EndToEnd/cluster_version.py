@@ -1,7 +1,7 @@
 """The cluster versions that the build under test and the releases activate."""
 from cluster import expect_in_time
 
-NEWEST_VERSION = 10
+NEWEST_VERSION = 11
 # On an older state, a daemon only upgrades.
 OLDEST_SERVED_VERSION = 9
 # The highest cluster version of each release.

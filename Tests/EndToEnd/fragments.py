@@ -4,6 +4,7 @@
 Run it to regenerate Tests/ErasureCodingTests/Vectors/fragments.json.
 """
 
+import ctypes
 import functools
 import hashlib
 import json
@@ -11,6 +12,7 @@ import struct
 
 CELL = 256 << 10
 HEADER = 110
+SHA2_256, XXH3_128 = 0x12, 0xB3E4
 
 
 def multiply(a, b):
@@ -43,27 +45,50 @@ def cid(codec, block):
     return bytes([1, codec, 0x12, 32]) + hashlib.sha256(block).digest()
 
 
-def shard_file(blocks):
-    """Returns the shard file of fewer than 256 raw blocks."""
-    link = b'\xd8\x2a\x58\x25\x00'
-    sections = [(cid(0x55, block), block) for block in blocks]
+class Hash128(ctypes.Structure):
+    _fields_ = [('low', ctypes.c_uint64), ('high', ctypes.c_uint64)]
+
+
+def xxh3_128(data):
+    function = ctypes.CDLL('libxxhash.so.0').XXH3_128bits
+    function.argtypes, function.restype = [ctypes.c_char_p, ctypes.c_size_t], Hash128
+    digest = function(data, len(data))
+    return struct.pack('>QQ', digest.high, digest.low)
+
+
+def checksum_cid(block):
+    return bytes([1, 0x55]) + varint(XXH3_128) + bytes([16]) + xxh3_128(block)
+
+
+def link(name):
+    head = bytes([0x41 + len(name)] if len(name) < 23 else [0x58, len(name) + 1])
+    return b'\xd8\x2a' + head + b'\0' + name
+
+
+def shard_file(blocks, checksum_count=0):
+    """Returns the shard file of fewer than 256 raw blocks. The first `checksum_count` are cells of format 2."""
+    names = [*map(checksum_cid, blocks[:checksum_count]), *(cid(0x55, block) for block in blocks[checksum_count:])]
+    sections = list(zip(names, blocks, strict=True))
     node = bytes([0xA0 + len(blocks)] if len(blocks) < 24 else [0xB8, len(blocks)])
     for position, (name, _) in enumerate(sections):
         key = str(position).encode()
-        node += bytes([0x60 + len(key)]) + key + link + name
+        node += bytes([0x60 + len(key)]) + key + link(name)
     root = cid(0x71, node)
-    payload = b'\x3a\xa2\x65roots\x81' + link + root + b'\x67version\x01'
-    entries = []
+    payload = b'\x3a\xa2\x65roots\x81' + link(root) + b'\x67version\x01'
+    entries = {}
     for name, block in [*sections, (root, node)]:
-        entries.append(name[4:] + struct.pack('<Q', len(payload)))
+        function, digest = (SHA2_256, name[4:]) if name[2] == SHA2_256 else (XXH3_128, name[6:])
+        entries.setdefault(function, []).append(digest + struct.pack('<Q', len(payload)))
         payload += varint(len(name) + len(block)) + name + block
     header = b'\x0a\xa1\x67version\x02' + struct.pack('<16xQQQ', 51, len(payload), 51 + len(payload))
-    index = varint(0x401) + struct.pack('<IQIIQ', 1, 0x12, 1, 40, 40 * len(entries)) + b''.join(sorted(entries))
+    index = varint(0x401) + struct.pack('<I', len(entries))
+    for function, rows in sorted(entries.items()):
+        index += struct.pack('<QIIQ', function, 1, len(rows[0]), len(rows[0]) * len(rows)) + b''.join(sorted(rows))
     return header + payload + index
 
 
-def fragment_file(shard, k, m, number):
-    identity = bytes([1, k, m, number])
+def fragment_file(shard, k, m, number, version=2):
+    identity = bytes([version, k, m, number])
     coded = bytes(HEADER) + shard[HEADER:]
     blocks = []
     for row, start in enumerate(range(0, len(coded), k * CELL)):
@@ -72,7 +97,7 @@ def fragment_file(shard, k, m, number):
         cells = [data[column * width : (column + 1) * width].ljust(width, b'\0') for column in range(k)]
         blocks.append(identity + struct.pack('<I', row) + (cells[number] if number < k else parity(cells, number)))
     trailer = b'ingestd-fragment' + identity + struct.pack('<IQ', CELL, len(shard)) + shard[:HEADER]
-    return shard_file([*blocks, trailer])
+    return shard_file([*blocks, trailer], len(blocks) if version == 2 else 0)
 
 
 def code_of(fragment):
@@ -81,14 +106,19 @@ def code_of(fragment):
     return f'{k}+{m}'
 
 
-def vector(k, m, size):
+def format_of(fragment):
+    return fragment.rpartition(b'ingestd-fragment')[2][0]
+
+
+def vector(k, m, size, version):
     """The shard has one block that repeats the bytes 0 to 250."""
     shard = shard_file([(bytes(range(251)) * (size // 251 + 1))[:size]])
-    digests = [hashlib.sha256(fragment_file(shard, k, m, number)).hexdigest() for number in range(k + m)]
-    return {'k': k, 'm': m, 'blockByteCount': size, 'shardByteCount': len(shard), 'sha256': digests}
+    digests = [hashlib.sha256(fragment_file(shard, k, m, number, version)).hexdigest() for number in range(k + m)]
+    return {'k': k, 'm': m, 'format': version, 'blockByteCount': size, 'shardByteCount': len(shard), 'sha256': digests}
 
 
 if __name__ == '__main__':
     FULL_ROW = 2 * CELL - 340
     CASES = [(1, 1, 5), (4, 2, 5), (2, 1, FULL_ROW), (2, 2, FULL_ROW + 1), (4, 2, 1_500_000), (10, 4, 9999), (24, 8, 1)]
-    print(json.dumps({'program': 'Tests/EndToEnd/fragments.py', 'cases': [vector(*case) for case in CASES]}, indent=1))
+    VECTORS = [vector(*case, version) for version in (1, 2) for case in CASES]
+    print(json.dumps({'program': 'Tests/EndToEnd/fragments.py', 'cases': VECTORS}, indent=1))

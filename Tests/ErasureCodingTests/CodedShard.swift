@@ -1,7 +1,6 @@
 import ErasureCoding
 import Multiformats
 import NIOCore
-import PosixIO
 import ShardPlanner
 import VectorInputs
 
@@ -11,13 +10,17 @@ struct CodedShard {
     let fragments: [[UInt8]]
     let layout: FragmentLayout
 
-    init(_ k: Int, _ m: Int, blockByteCount: Int, pieceByteCount: Int = 100_003) throws {
+    init(
+        _ k: Int, _ m: Int, blockByteCount: Int, pieceByteCount: Int = 100_003,
+        format: FragmentFormat = .xxh3Cells
+    ) throws {
         var block = [UInt8](0...250)
         while block.count < blockByteCount { block += block }
         block = Array(block.prefix(blockByteCount))
         let cid = try BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, block)
         let shard = try Self.file(of: [(cid, block)])
-        var encoder = FragmentEncoder(try ErasureCodec(dataCount: k, parityCount: m))
+        var encoder = FragmentEncoder(
+            try ErasureCodec(dataCount: k, parityCount: m), format: format)
         var batches: [RowBatch] = []
         for start in stride(from: 0, to: shard.count, by: pieceByteCount) {
             batches += encoder.append(ByteBuffer(bytes: shard[start...].prefix(pieceByteCount)))
@@ -27,7 +30,7 @@ struct CodedShard {
         let blocks = batches.map { $0.encode() } + [end.trailers.map { [$0] }]
         self.shard = shard
         fragments = try (0..<k + m).map { number in try Self.file(blocks.flatMap { $0[number] }) }
-        layout = FragmentLayout(dataCount: k, parityCount: m, shardByteCount: shard.count)
+        layout = encoder.layout
     }
 
     func sections(row: Int, of sources: [Int]) -> [[UInt8]] {
@@ -38,7 +41,7 @@ struct CodedShard {
         try file(
             of: blocks.map { block in
                 let afterLength = Array(buffer: block.head).drop { $0 >= 0x80 }.dropFirst()
-                let prefix = afterLength.dropFirst(FragmentLayout.cidByteCount)
+                let prefix = afterLength.dropFirst(block.cid.byteCount)
                 return (block.cid, Array(prefix) + Array(buffer: block.body))
             })
     }
@@ -47,16 +50,5 @@ struct CodedShard {
         let root = try ListNode.blocks(for: blocks.map { $0.0 })[0]
         return CARWriter.indexedArchive(
             roots: [root.cid], blocks: blocks + [(root.cid, root.bytes)])
-    }
-}
-
-extension RowBatch {
-    func encode() -> [[FragmentBlock]] {
-        let result = Monitor<[[FragmentBlock]]?>(nil)
-        encode { blocks in
-            result.withLock { $0 = blocks }
-            result.wakeAll()
-        }
-        return result.wait { $0 }
     }
 }

@@ -2,6 +2,7 @@ import Foundation
 import Multiformats
 import NIOCore
 import ShardPlanner
+import ShardStorage
 import Testing
 
 @testable import ErasureCoding
@@ -12,6 +13,7 @@ struct FragmentCodingTests {
             let k: Int
             let m: Int
             let blockByteCount: Int
+            let format: UInt8
             let sha256: [String]
         }
 
@@ -25,7 +27,9 @@ struct FragmentCodingTests {
         #expect(!cases.isEmpty)
         let hasher = try BlockHasher(.sha2_256)
         for vector in cases {
-            let coded = try CodedShard(vector.k, vector.m, blockByteCount: vector.blockByteCount)
+            let format = try #require(FragmentFormat(rawValue: vector.format))
+            let coded = try CodedShard(
+                vector.k, vector.m, blockByteCount: vector.blockByteCount, format: format)
             let digests = try coded.fragments.map { file in
                 Hexadecimal.text(try file.withUnsafeBytes { try hasher.digest($0) })
             }
@@ -41,7 +45,7 @@ struct FragmentCodingTests {
         #expect(split.fragments == whole.fragments)
     }
 
-    /// Two batches of 4+2 have 6 MiB.
+    /// Three batches of 4+2 have 6 MiB.
     @Test(arguments: [-1, 0, 1])
     func aShardOfSeveralBatchesIsRestoredFromParity(excess: Int) throws {
         let byteCount = (6 << 20) + excess
@@ -58,13 +62,14 @@ struct FragmentCodingTests {
     }
 
     @Test(arguments: [(2, 1), (4, 2), (10, 4), (16, 4)])
-    func aBatchFillsTheLanesAndSharesItsDataCells(k: Int, m: Int) throws {
+    func aBatchIsNoBurstAndSharesItsDataCells(k: Int, m: Int) throws {
         let cell = FragmentLayout.cellByteCount
         let input = ByteBuffer(repeating: 7, count: 20 * cell)
-        var encoder = FragmentEncoder(try ErasureCodec(dataCount: k, parityCount: m))
+        var encoder = FragmentEncoder(
+            try ErasureCodec(dataCount: k, parityCount: m), format: .xxh3Cells)
         let batches = encoder.append(input)
         let fragments = try #require(batches.first).encode()
-        #expect((16..<16 + k + m).contains(fragments.joined().count))
+        #expect(fragments.joined().count == max(12, k + m))
         func address(_ buffer: ByteBuffer) -> Int {
             buffer.withUnsafeReadableBytes { Int(bitPattern: $0.baseAddress) }
         }
@@ -76,7 +81,8 @@ struct FragmentCodingTests {
 
     @Test func decodingMatricesAreReusedAndBounded() throws {
         let matrices = DecodingMatrices()
-        let layout = FragmentLayout(dataCount: 2, parityCount: 22, shardByteCount: 1000)
+        let layout = FragmentLayout(
+            dataCount: 2, parityCount: 22, shardByteCount: 1000, format: .xxh3Cells)
         for target in [0, 1, 0, 1] {
             _ = try matrices.matrix(for: target, from: [2, 3], of: layout)
         }
@@ -89,8 +95,9 @@ struct FragmentCodingTests {
         #expect(matrices.count <= DecodingMatrices.capacity)
     }
 
-    @Test func anyFourOfSixFragmentsRestoreTheShardAndTheOtherTwo() throws {
-        let coded = try CodedShard(4, 2, blockByteCount: 1_100_001)
+    @Test(arguments: FragmentFormat.allCases)
+    func anyFourOfSixFragmentsRestoreTheShardAndTheOtherTwo(format: FragmentFormat) throws {
+        let coded = try CodedShard(4, 2, blockByteCount: 1_100_001, format: format)
         let rows = 0..<coded.layout.rowCount
         for mask in 0..<64 where mask.nonzeroBitCount == 4 {
             let sources = [3, 5, 0, 4, 2, 1].filter { (number: Int) in mask & (1 << number) != 0 }
@@ -112,8 +119,9 @@ struct FragmentCodingTests {
         }
     }
 
-    @Test func theDecoderNamesAFlippedTruncatedOrSwappedSource() throws {
-        let coded = try CodedShard(2, 2, blockByteCount: 500)
+    @Test(arguments: FragmentFormat.allCases)
+    func theDecoderNamesAFlippedTruncatedOrSwappedSource(format: FragmentFormat) throws {
+        let coded = try CodedShard(2, 2, blockByteCount: 500, format: format)
         let decoder = try FragmentDecoder(coded.layout, sources: [0, 3])
         let sections = coded.sections(row: 0, of: [0, 1, 2, 3])
         var flipped = sections[3]
@@ -137,29 +145,41 @@ struct FragmentCodingTests {
         }
     }
 
-    @Test(arguments: [22, 23, 255, 5983, 5984, 5985, 11_969])
-    func offsetsAccountForListNodes(rowCount: Int) throws {
+    @Test(arguments: [22, 23, 255, 5983, 5984, 5985, 11_969], FragmentFormat.allCases)
+    func offsetsAccountForListNodes(rowCount: Int, format: FragmentFormat) throws {
         let cell = FragmentLayout.cellByteCount
         let layout = FragmentLayout(
-            dataCount: 2, parityCount: 1, shardByteCount: 2 * cell * rowCount)
-        let cid = try BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, [UInt8]())
+            dataCount: 2, parityCount: 1, shardByteCount: 2 * cell * rowCount, format: format)
+        let other = try BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, [UInt8]())
+        let cellCID = format == .xxh3Cells ? CellChecksum().cid : other
         let list = ListNodeBuilder()
         var index = MultihashIndexBuilder()
         var offset = FragmentLayout.headerByteCount
-        func append(_ byteCount: Int) {
+        func append(_ byteCount: Int, as cid: CID) {
             index.add(cid, offset: 0)
             offset += CARWriter.sectionByteCount(cid, blockByteCount: byteCount)
         }
         for row in 0...rowCount {
             let range = row < rowCount ? layout.sectionRange(row: row) : layout.trailerSectionRange
             try #require(range.lowerBound == offset)
-            append(row < rowCount ? 8 + cell : FragmentLayout.trailerByteCount)
-            if let leaf = try list.append(cid) { append(leaf.bytes.count) }
+            let cid = row < rowCount ? cellCID : other
+            append(row < rowCount ? 8 + cell : FragmentLayout.trailerByteCount, as: cid)
+            if let leaf = try list.append(cid) { append(leaf.bytes.count, as: other) }
         }
         let end = list.finish()
-        for node in end.blocks { append(node.bytes.count) }
+        for node in end.blocks { append(node.bytes.count, as: other) }
         #expect(layout.depth == end.depth)
         #expect(layout.fileByteCount == offset + index.encoded().count)
+        let reserved = try ErasureScheme(parsing: "2+1")
+            .largestFragmentByteCount(shardByteCount: layout.shardByteCount)
+        #expect(layout.fileByteCount <= reserved)
+    }
+
+    @Test func aChecksumNamesNoBlock() {
+        let empty = UnsafeRawBufferPointer(start: nil, count: 0)
+        #expect(throws: HashError.unavailable(FragmentFormat.checksumFunction)) {
+            try BlockVerifier().verify(CellChecksum().cid, empty)
+        }
     }
 
     @Test func invalidSchemesAndSourcesAreRejected() throws {

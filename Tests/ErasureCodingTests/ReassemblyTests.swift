@@ -26,6 +26,11 @@ final class ReassemblyTests {
         #expect(warnings.count == 4)
     }
 
+    @Test func fragmentsOfBothFormatsRestoreAShardTogether() throws {
+        let earlier = try CodedShard(2, 1, blockByteCount: 600_000, format: .sha256Cells)
+        #expect(try reassemble([earlier.fragments[0], coded.fragments[2]]) == Data(coded.shard))
+    }
+
     @Test func tooFewFragmentsLeaveNoOutput() throws {
         let files = [
             coded.fragments[2], coded.fragments[2], Array(coded.fragments[0].prefix(9000)),

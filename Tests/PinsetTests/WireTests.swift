@@ -72,11 +72,11 @@ struct WireTests {
 
     @Test func newerFormatsAreRefusedByName() throws {
         var bytes = Command.unpin(Names.cid("r")).encoded
-        bytes[1] = 11
+        bytes[1] = 12
         let error = #expect(throws: WireError.self) { try Command(decoding: bytes) }
         #expect(
             error?.description
-                == "command has format version 11, this program reads up to 10; upgrade this server"
+                == "command has format version 12, this program reads up to 11; upgrade this server"
         )
 
         let lines = snapshot(WireSamples.state)
@@ -93,12 +93,12 @@ struct WireTests {
                 }
                 let changed = entries.map { entry in
                     entry.key == Array(field.utf8)
-                        ? CBOR.Entry(entry.key, .unsigned(11)) : entry
+                        ? CBOR.Entry(entry.key, .unsigned(12)) : entry
                 }
                 return StateRow(table: .header, key: row.key, value: CBOR.map(changed).encoded)
             }
-            let newest: UInt64 = field == "format" ? 10 : 6
-            #expect(throws: WireError.newerVersion(what: what, found: 11, newest: newest)) {
+            let newest: UInt64 = field == "format" ? 11 : 6
+            #expect(throws: WireError.newerVersion(what: what, found: 12, newest: newest)) {
                 try PinsetState(rows: newer)
             }
         }

@@ -57,8 +57,8 @@ import Testing
 
     @Test func aNewerFormatIsRefusedByName() throws {
         let harness = try LogHarness()
-        try harness.alter("UPDATE meta SET value = 11 WHERE name = 'format'")
-        let refusal = StateStoreError.newerFormat(path: harness.statePath, found: 11, known: 10)
+        try harness.alter("UPDATE meta SET value = 12 WHERE name = 'format'")
+        let refusal = StateStoreError.newerFormat(path: harness.statePath, found: 12, known: 11)
         #expect(throws: refusal) { try StateStore(path: harness.statePath) }
         #expect(refusal.description.contains(harness.statePath))
     }

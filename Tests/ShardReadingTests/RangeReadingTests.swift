@@ -38,7 +38,8 @@ struct RangeReadingTests {
     }
 
     @Test func aDegradedReadFetchesOnlyTheBytesItDecodes() throws {
-        let layout = FragmentLayout(dataCount: 2, parityCount: 1, shardByteCount: 4 << 20)
+        let layout = FragmentLayout(
+            dataCount: 2, parityCount: 1, shardByteCount: 4 << 20, format: .xxh3Cells)
         let route = ShardRoute.fragments(layout, [0: files[0], 2: files[2]])
         let parts = try #require(route.parts(of: 300_000..<300_100))
         #expect(parts.map(\.file) == [files[0], files[2]])
@@ -48,10 +49,12 @@ struct RangeReadingTests {
         #expect(tooFew.parts(of: 300_000..<300_100) == nil)
     }
 
-    @Test func oneAssemblerJoinsAndDecodesRangesFromAnyFragments() throws {
+    @Test(arguments: FragmentFormat.allCases)
+    func oneAssemblerJoinsAndDecodesRangesFromAnyFragments(format: FragmentFormat) throws {
         var shard = ByteBuffer(bytes: 0...250)
         while shard.readableBytes < 2 << 20 { shard.writeImmutableBuffer(shard) }
-        var encoder = FragmentEncoder(try ErasureCodec(dataCount: 2, parityCount: 6))
+        var encoder = FragmentEncoder(
+            try ErasureCodec(dataCount: 2, parityCount: 6), format: format)
         let encoded = encoder.append(try #require(shard.getSlice(at: 0, length: 2 << 20)))
             .map { $0.encode() }
         let stored = (0..<files.count).map { number in
@@ -139,16 +142,5 @@ struct RangeReadingTests {
         #expect(budget.usedByteCount == held[0].byteCount)
         held.removeAll()
         #expect(try await waiting.value == 2_000_000)
-    }
-}
-
-extension RowBatch {
-    func encode() -> [[FragmentBlock]] {
-        let result = Monitor<[[FragmentBlock]]?>(nil)
-        encode { blocks in
-            result.withLock { $0 = blocks }
-            result.wakeAll()
-        }
-        return result.wait { $0 }
     }
 }

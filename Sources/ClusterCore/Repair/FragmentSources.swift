@@ -12,12 +12,13 @@ package struct FragmentSources: Equatable, Sendable {
     }
 
     package let shard: ShardDescription
-    package let scheme: ErasureScheme
+    package let code: FragmentCode
     /// Best first. A reader uses the first k with distinct numbers, and the rest after failures.
     /// Corrupt files come last: most of their rows are usually intact.
     package var candidates: [Source]
 
-    var layout: FragmentLayout { scheme.layout(shardByteCount: shard.fileByteCount) }
+    package var scheme: ErasureScheme { code.scheme }
+    var layout: FragmentLayout { code.layout(shardByteCount: shard.fileByteCount) }
 
     /// Intact fragments beyond the k that decoding needs; negative if there are too few.
     var spareCount: Int { Set(candidates.filter(\.isGood).map(\.number)).count - scheme.dataCount }
@@ -30,7 +31,7 @@ package struct FragmentSources: Equatable, Sendable {
         guard all.count == scheme.fragmentCount else { return nil }
         return stride(from: 0, to: all.count, by: scheme.dataCount).map { start in
             let members = all.prefix(start + scheme.dataCount).suffix(scheme.dataCount)
-            return FragmentSources(shard: shard, scheme: scheme, candidates: Array(members))
+            return FragmentSources(shard: shard, code: code, candidates: Array(members))
         }
     }
 }
@@ -53,6 +54,6 @@ extension FragmentSources {
             return unreachable.contains(source.holder) ? 2 : 1
         }
         self.init(
-            shard: shard, scheme: coding.scheme, candidates: sources.sorted { rank($0) < rank($1) })
+            shard: shard, code: coding.code, candidates: sources.sorted { rank($0) < rank($1) })
     }
 }

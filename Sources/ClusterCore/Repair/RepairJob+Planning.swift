@@ -31,9 +31,10 @@ extension RepairJob {
         case .relocate(let relocation) where isHolder: return make(.move, on: [relocation.to])
         case .encode(_, let scheme, let targets)
         where isHolder && record.redundancy.scheme == scheme:
-            let layout = scheme.layout(shardByteCount: record.description.fileByteCount)
+            let byteCount = scheme.largestFragmentByteCount(
+                shardByteCount: record.description.fileByteCount)
             return make(
-                .encode(scheme, fragmentByteCount: layout.fileByteCount),
+                .encode(scheme, fragmentByteCount: byteCount),
                 on: view.preferred(among: targets, domainCount: scheme.fragmentCount, in: state))
         default: return nil
         }
@@ -60,11 +61,11 @@ extension RepairJob {
         case .dropSurplus(let copy):
             command = .dropSurplus(copy.peer, shard: copy.shard, generation: copy.generation)
         case .retire(let cid, nil): command = .retireForms(cid, keeping: nil)
-        case .retire(let cid, let scheme?):
-            let sources = view.sources(of: cid, in: state).first { $0.scheme == scheme }
+        case .retire(let cid, let code?):
+            let sources = view.sources(of: cid, in: state).first { $0.code == code }
             guard let sources, let sets = sources.coveringSets else { return [] }
             var actions: [RepairWorkflow.Action] = sets.map { .verify($0) }
-            actions.append(.perform(.retireForms(cid, keeping: scheme)))
+            actions.append(.perform(.retireForms(cid, keeping: code)))
             actions.append(.pace(byteCount: sets.count * sources.shard.fileByteCount))
             return actions
         default: return []

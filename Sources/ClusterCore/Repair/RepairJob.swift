@@ -23,7 +23,7 @@ package enum RepairJob: Equatable, Sendable, CustomStringConvertible {
     case encode(CID, ErasureScheme, targets: [PeerID])
     case decode(CID)
     /// Verifies one form of a shard (`nil` for replicas) and drops the others.
-    case retire(CID, keeping: ErasureScheme?)
+    case retire(CID, keeping: FragmentCode?)
 
     package var shard: CID? {
         switch self {

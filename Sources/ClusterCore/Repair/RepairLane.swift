@@ -52,8 +52,8 @@ struct RepairLane: Sendable {
                 try await driver.perform(.disk(.nameFragment(position, cid, by: environment.id))))
         case .decode(let sources, let slot):
             return .stored(try await transfers.decode(sources, slot))
-        case .encode(let copy, let scheme, let targets, let slot):
-            return .encoded(try await transfers.encode(copy, as: scheme, on: targets, slot))
+        case .encode(let copy, let code, let targets, let slot):
+            return .encoded(try await transfers.encode(copy, as: code, on: targets, slot))
         case .adopt(let copy, let generation, let slot):
             return .stored(try await transfers.adopt(copy, generation: generation, slot))
         case .inspect(let copy):

@@ -58,7 +58,7 @@ struct RepairOperation: Sendable {
             position.placeholder == cid
         {
             let forms = view.sources(of: position.shard, in: state)
-            guard let sources = forms.first(where: { $0.scheme == position.scheme }) else {
+            guard let sources = forms.first(where: { $0.code == position.code }) else {
                 return .obsolete
             }
             movedByteCount = sources.shard.fileByteCount
@@ -179,8 +179,9 @@ struct RepairOperation: Sendable {
                 ))
         }
         let ordered = zip(reserved.fragmentNumbers, targets).sorted { $0.0 < $1.0 }.map { $0.1 }
+        let code = state.newCode(scheme)
         return enter(
-            .storing(slot, source: source), [.encode(source, scheme, targets: ordered, slot)])
+            .storing(slot, source: source), [.encode(source, code, targets: ordered, slot)])
     }
 
     /// - Parameter kept: Ascending. The newest is tried first, because no file has its next name.
@@ -195,7 +196,7 @@ struct RepairOperation: Sendable {
         let storing = Phase.storing(slot, source: nil)
         if let position = state.shard(slot.file.cid)?.fragmentOf {
             let forms = view.sources(of: position.shard, in: state)
-            guard let sources = forms.first(where: { $0.scheme == position.scheme }) else {
+            guard let sources = forms.first(where: { $0.code == position.code }) else {
                 return .obsolete
             }
             movedByteCount = sources.shard.fileByteCount

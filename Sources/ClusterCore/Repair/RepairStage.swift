@@ -83,7 +83,7 @@ enum RepairStage: CaseIterable, Sendable {
             // A change of scheme passes through a replica. A holder of one skips the first job.
             return [.decode(cid), .encode(cid, scheme, targets: targets)]
         case .decode: return [.decode(cid)]
-        case .retire(let scheme): return [.retire(cid, keeping: scheme)]
+        case .retire(let code): return [.retire(cid, keeping: code)]
         }
     }
 }

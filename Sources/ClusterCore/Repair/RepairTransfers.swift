@@ -63,19 +63,20 @@ struct RepairTransfers: Sendable {
     }
 
     func encode(
-        _ copy: ShardCopyID, as scheme: ErasureScheme, on targets: [PeerRecord], _ slot: Slot
+        _ copy: ShardCopyID, as code: FragmentCode, on targets: [PeerRecord], _ slot: Slot
     ) async throws -> CodedShard {
         let file = try await open(copy)
         let fragments = try await SpooledFragment.describeAll(
-            of: file, shard: slot.file, scheme: scheme, workers: storage.workers)
+            of: file, shard: slot.file, code: code, workers: storage.workers)
         var receipts: [Receipt] = []
         for (number, target) in targets.enumerated() {
             let body = try SpooledFragment(
-                number, of: file, scheme: scheme, workers: storage.workers)
+                number, of: file, code: code, workers: storage.workers)
             receipts.append(
                 try await store(body, as: fragments[number], isStream: true, on: target, slot))
         }
-        return CodedShard(shard: slot.file, fragments: fragments, receipts: receipts)
+        return CodedShard(
+            shard: slot.file, fragments: fragments, format: code.format, receipts: receipts)
     }
 
     func adopt(_ kept: ShardCopyID, generation: Int, _ slot: Slot) async throws -> Receipt {

@@ -38,7 +38,7 @@ extension RepairWorkflow {
         case decode(FragmentSources, Slot)
         /// Encodes a local replica and sends fragment `n` to `targets[n]`, which may be this peer.
         /// Answered by `encoded`.
-        case encode(ShardCopyID, ErasureScheme, targets: [PeerRecord], Slot)
+        case encode(ShardCopyID, FragmentCode, targets: [PeerRecord], Slot)
         /// Renames a kept file, claims it until the upload ends, and sends `renamed` to the
         /// reconcile workflow. Answered by `stored`.
         case adopt(ShardCopyID, generation: Int, Slot)

@@ -16,6 +16,7 @@ package struct DeliveryMachine: Sendable {
     private let number: Int
     private let shard: ShardDescription
     private let fragments: [ShardDescription]
+    private let format: FragmentFormat
     private let coordinator: PeerID
     private let sequel: FinalSeal.Sequel
     /// Each stream gets one attempt. Later attempts read the spool.
@@ -41,12 +42,14 @@ package struct DeliveryMachine: Sendable {
     ///   - sequel: What the command that seals it does besides.
     package init(
         upload: UploadID, number: Int, shard: ShardDescription, fragments: [ShardDescription] = [],
-        coordinator: PeerID, streams: [Target] = [], sequel: FinalSeal.Sequel = FinalSeal.Sequel()
+        format: FragmentFormat, coordinator: PeerID, streams: [Target] = [],
+        sequel: FinalSeal.Sequel = FinalSeal.Sequel()
     ) {
         self.upload = upload
         self.number = number
         self.shard = shard
         self.fragments = fragments
+        self.format = format
         self.coordinator = coordinator
         self.sequel = sequel
         self.streams = Set(streams)
@@ -208,7 +211,8 @@ package struct DeliveryMachine: Sendable {
         let files: FinalSeal.Files =
             fragments.isEmpty
             ? .replicas(shard, receipts: proofs)
-            : .fragments(CodedShard(shard: shard, fragments: fragments, receipts: proofs))
+            : .fragments(
+                CodedShard(shard: shard, fragments: fragments, format: format, receipts: proofs))
         return [.settle(FinalSeal(upload, number: number, files, then: sequel).command)]
     }
 

@@ -1,6 +1,5 @@
 import AsyncSupport
 import ErasureCoding
-import Hashing
 import NIOCore
 import Pinset
 import PosixIO
@@ -19,22 +18,24 @@ final class FragmentTap: ShardTap {
     private var encoder: FragmentEncoder
     /// Unstructured, because a batch is sent when it is ready, even if the client has paused. Each
     /// task awaits its predecessor, `finish` awaits the last, and `cancel` releases them.
-    private var inFlight: [(task: Task<Void, any Error>, ticket: HashTicket)] = []
+    private var inFlight: [Task<Void, any Error>] = []
 
     /// - Parameters:
     ///   - streams: By fragment number. Fragments without a stream are still hashed.
     ///   - budget: Bytes for the batches in flight beyond the first.
     ///   - whenEncoded: Receives all fragments, unless the shard is too small for coding.
     init(
-        _ scheme: ErasureScheme, streams: [Int: ShardStream], hashers: WorkerPool,
+        _ code: FragmentCode, streams: [Int: ShardStream], hashers: WorkerPool,
         budget: Quota = Quota(0), whenEncoded: @escaping ([ShardDescription]) -> Void
     ) throws {
+        let scheme = code.scheme
         output = FragmentStreams(streams, fragmentCount: scheme.fragmentCount)
         self.hashers = hashers
         self.budget = budget
         self.whenEncoded = whenEncoded
         encoder = FragmentEncoder(
-            try ErasureCodec(dataCount: scheme.dataCount, parityCount: scheme.parityCount))
+            try ErasureCodec(dataCount: scheme.dataCount, parityCount: scheme.parityCount),
+            format: code.format)
     }
 
     func append(_ segment: ByteBuffer) async throws {
@@ -56,12 +57,13 @@ final class FragmentTap: ShardTap {
 
     func cancel() { output.cancel() }
 
-    /// Encodes a shard that is already sealed.
+    /// Encodes a shard that is already sealed. It returns early if it has streams and all have failed.
     func encode(_ spool: SpooledShard, readingOn workers: WorkerPool) async throws {
         let read = spool.makeReader()
         var header: [UInt8] = []
         for start in stride(from: 0, to: spool.byteCount, by: ShardFileReader.pieceByteCount) {
             try Task.checkCancellation()
+            if output.isAbandoned { return }
             let range = (start..<spool.byteCount).prefix(ShardFileReader.pieceByteCount)
             let piece = try await workers.run { try read(range) }
             if start == 0 {
@@ -81,21 +83,19 @@ final class FragmentTap: ShardTap {
             }
             try await awaitOldest()
         }
-        let (ticket, blocks) = (HashTicket(), Completion<[[FragmentBlock]]>())
-        hashers.submit { batch.encode(ticket: ticket) { blocks.resolve(.success($0)) } }
-        let task = Task { [output, budget, spareByteCount, previous = inFlight.last?.task] in
+        let blocks = hashers.start { batch.encode() }
+        let task = Task { [output, budget, spareByteCount, previous = inFlight.last] in
             defer { budget.release(spareByteCount) }
             try await previous?.value
             try await output.forward(blocks.value())
         }
-        inFlight.append((task, ticket))
+        inFlight.append(task)
     }
 
     private func awaitOldest() async throws {
         let oldest = inFlight.removeFirst()
-        oldest.ticket.hurry()
         try await withTaskCancellationHandler {
-            try await oldest.task.value
+            try await oldest.value
         } onCancel: { [output] in
             output.cancel()
         }
@@ -121,6 +121,10 @@ private actor FragmentStreams {
 
     func describe(_ layout: FragmentLayout) -> [ShardDescription] {
         framers.map { $0.finish(layout) }
+    }
+
+    nonisolated var isAbandoned: Bool {
+        !streams.isEmpty && !streams.values.contains(where: \.isOpen)
     }
 
     nonisolated func cancel() {

@@ -14,11 +14,12 @@ package final class ShardDelivery: Sendable {
     private struct Source: Sendable {
         let staged: StagedShard
         let spool: SpooledShard
-        let scheme: ErasureScheme?
+        /// `nil` for replicas.
+        let code: FragmentCode?
         let fragments: [ShardDescription]
-        /// The streams have received the shard from the spool.
-        var isReplayed = false
     }
+
+    private typealias Encoding = (code: FragmentCode, fragments: [ShardDescription])
 
     private let upload: UploadID
     private let number: Int
@@ -28,7 +29,7 @@ package final class ShardDelivery: Sendable {
     // The writer's task sets these, and the task that calls `run` reads them.
     private let streams = Mutex<[Target: ShardStream]>([:])
     private let admission = Mutex<StreamAdmission?>(nil)
-    private let encodedFragments = Mutex<[ShardDescription]>([])
+    private let encoding = Mutex<Encoding?>(nil)
 
     /// - Parameter isResumable: A later process must be able to find the local replica.
     package init(
@@ -49,18 +50,22 @@ package final class ShardDelivery: Sendable {
     package func stream(from writer: ShardWriter) async throws {
         guard writer.canAttachTap else { return }
 
-        let (opened, scheme, storesShards) = try await environment.driver.read { [self] state in
+        let (opened, code, storesShards) = try await environment.driver.read { [self] state in
             (
-                makeStreams(in: state), state.upload(upload)?.options.policy.erasure,
+                makeStreams(in: state),
+                state.upload(upload)?.options.policy.erasure.map(state.newCode),
                 state.peer(environment.id)?.storesShards != false
             )
         }
         guard !opened.isEmpty else { return }
         streams.withLock { $0 = opened }
         // The spool will not become a replica, so it need not be durable.
-        if !isResumable, scheme != nil || !storesShards { writer.makeTransient() }
-        guard let scheme else { return writer.attach(ReplicaTap(streams: Array(opened.values))) }
-        writer.attach(try makeTap(scheme, for: opened))
+        if !isResumable, code != nil || !storesShards { writer.makeTransient() }
+        guard let code else { return writer.attach(ReplicaTap(streams: Array(opened.values))) }
+        let tap = try sender.makeTap(code, for: opened) { fragments in
+            self.encoding.withLock { $0 = (code, fragments) }
+        }
+        writer.attach(tap)
     }
 
     /// Declares that the shard has all its blocks, so that the next one can be admitted.
@@ -80,8 +85,7 @@ package final class ShardDelivery: Sendable {
         defer { cancel() }
         var own = own
         do {
-            var source = try await open(staged)
-            source.isReplayed = try await replayIfInterrupted(source)
+            let source = try await open(staged)
             try await deliver(source, then: sequel, own: &own)
             if own == nil, case .file = source.spool { try await removeSpool() }
             return own
@@ -114,61 +118,31 @@ package final class ShardDelivery: Sendable {
         }
     }
 
-    private func makeTap(_ scheme: ErasureScheme, for opened: [Target: ShardStream]) throws
-        -> FragmentTap
-    {
-        var numbered: [Int: ShardStream] = [:]
-        for (target, stream) in opened {
-            if let fragment = target.fragment { numbered[fragment] = stream }
-        }
-        return try FragmentTap(
-            scheme, streams: numbered, hashers: environment.storage.hashers,
-            budget: environment.encodingBudget
-        ) { fragments in self.encodedFragments.withLock { $0 = fragments } }
-    }
-
-    /// Sends all fragments in one pass over the spool if none has a stream, because the shard was
-    /// not admitted or its client paused. Separately, each parity fragment would read all of it.
-    ///
-    /// The final frames carry the CIDs of the first encoding, so holders detect a corrupt spool.
-    private func replayIfInterrupted(_ source: Source) async throws -> Bool {
-        let earlier = streams.withLock { $0.values.map(\.self) }
-        guard let scheme = source.scheme, !earlier.contains(where: \.isOpen),
-            let cause = await earlier.first?.failure()
-        else { return false }
-        environment.log.info(
-            "shard stream interrupted; using the spool",
-            metadata: ["shard": "\(source.staged.cid)", "error": "\(cause)"])
-        let opened = try await environment.driver.read { [self] in makeStreams(in: $0) }
-        streams.withLock { $0 = opened }
-        endInput()
-        try await makeTap(scheme, for: opened)
-            .encode(source.spool, readingOn: environment.storage.workers)
-        return true
-    }
-
     private func open(_ staged: StagedShard) async throws -> Source {
         let workers = environment.storage.workers
-
-        let redundancy = try await environment.driver.read { [upload] in
-            $0.upload(upload)?.options.policy.redundancy
+        // The holders of the streams keep their format, even if a cluster version has become active.
+        let streamed = encoding.withLock { $0 }
+        let current = try await environment.driver.read { [upload] state in
+            let redundancy = state.upload(upload)?.options.policy.redundancy
+            return redundancy?.forShard(fileByteCount: staged.fileByteCount).scheme
+                .map(state.newCode)
         }
-        let scheme = redundancy?.forShard(fileByteCount: staged.fileByteCount).scheme
-        var fragments = encodedFragments.withLock { $0 }
-        if let buffered = staged.buffered, scheme == nil || !fragments.isEmpty {
+        let code = streamed?.code ?? current
+        var fragments = streamed?.fragments ?? []
+        if let buffered = staged.buffered, code == nil || !fragments.isEmpty {
             return Source(
-                staged: staged, spool: .memory(buffered), scheme: scheme, fragments: fragments)
+                staged: staged, spool: .memory(buffered), code: code, fragments: fragments)
         }
         // Opened now, because installing the local replica renames the file.
         let (saved, spool) = try await workers.run {
             let saved = try staged.saved()
             return (saved, try saved.open())
         }
-        if let scheme, fragments.isEmpty {
+        if let code, fragments.isEmpty {
             fragments = try await SpooledFragment.describeAll(
-                of: spool, shard: staged.shardDescription, scheme: scheme, workers: workers)
+                of: spool, shard: staged.shardDescription, code: code, workers: workers)
         }
-        return Source(staged: saved, spool: .file(spool), scheme: scheme, fragments: fragments)
+        return Source(staged: saved, spool: .file(spool), code: code, fragments: fragments)
     }
 
     // MARK: Driving the machine
@@ -178,8 +152,9 @@ package final class ShardDelivery: Sendable {
     {
         var machine = DeliveryMachine(
             upload: upload, number: number, shard: source.staged.shardDescription,
-            fragments: source.fragments, coordinator: environment.id,
-            streams: streams.withLock { Array($0.keys) }, sequel: sequel)
+            fragments: source.fragments, format: source.code?.format ?? .sha256Cells,
+            coordinator: environment.id, streams: streams.withLock { Array($0.keys) },
+            sequel: sequel)
         var events: [DeliveryMachine.Event] = [.start]
         while !events.isEmpty {
             let (next, actions) = try await environment.driver.read {
@@ -245,19 +220,8 @@ package final class ShardDelivery: Sendable {
         _ sends: [DeliveryMachine.Send], _ source: Source
     ) async throws -> [DeliveryMachine.Event] {
         guard !sends.isEmpty else { return [] }
-        let open = streams.withLock { $0 }
-        let events = await withTaskGroup(of: DeliveryMachine.Event.self) { [sender] group in
-            for send in sends {
-                group.addTask {
-                    await sender.perform(
-                        send, stream: open[send.target], spool: source.spool, scheme: source.scheme,
-                        isReplayed: source.isReplayed)
-                }
-            }
-            var events: [DeliveryMachine.Event] = []
-            for await event in group { events.append(event) }
-            return events
-        }
+        let events = await sender.perform(
+            sends, streams: streams.withLock { $0 }, spool: source.spool, code: source.code)
         // A cancelled transfer must not count against its peer.
         try Task.checkCancellation()
         return events

@@ -29,6 +29,9 @@ enum SpooledShard: Sendable {
 
 /// Performs the transfers of one shard.
 struct ShardSender: Sendable {
+    typealias Send = DeliveryMachine.Send
+    typealias Streams = [DeliveryMachine.Target: ShardStream]
+
     let upload: UploadID
     let number: Int
     let environment: TransferEnvironment
@@ -43,23 +46,92 @@ struct ShardSender: Sendable {
         }
     }
 
-    func perform(
-        _ send: DeliveryMachine.Send, stream: ShardStream?, spool: SpooledShard,
-        scheme: ErasureScheme?, isReplayed: Bool
-    ) async -> DeliveryMachine.Event {
+    func makeTap(
+        _ code: FragmentCode, for streams: Streams,
+        whenEncoded: @escaping ([ShardDescription]) -> Void
+    ) throws -> FragmentTap {
+        var numbered: [Int: ShardStream] = [:]
+        for (target, stream) in streams {
+            if let fragment = target.fragment { numbered[fragment] = stream }
+        }
+        return try FragmentTap(
+            code, streams: numbered, hashers: environment.storage.hashers,
+            budget: environment.encodingBudget, whenEncoded: whenEncoded)
+    }
+
+    /// Performs the sends of one round concurrently.
+    ///
+    /// - Parameter code: `nil` for replicas.
+    func perform(_ sends: [Send], streams: Streams, spool: SpooledShard, code: FragmentCode?) async
+        -> [DeliveryMachine.Event]
+    {
+        let spooled = sends.filter { !$0.usesStream }
+        async let completed = perform(sends.filter(\.usesStream)) { send in
+            guard let stream = streams[send.target] else {
+                preconditionFailure("a delivery uses only the streams that it was given")
+            }
+            return try await stream.finish(as: send.file.cid)
+        }
+        let sent =
+            if let code, spooled.count > 1 {
+                await performInOnePass(spooled, from: spool, code: code)
+            } else {
+                await perform(spooled) { try await transmit(spool, code: code, for: $0) }
+            }
+        return await completed + sent
+    }
+
+    /// Reads and encodes the spool once. Separately, each parity fragment would read all of it.
+    ///
+    /// The final frames carry the CIDs of the first encoding, so holders detect a corrupt spool.
+    private func performInOnePass(_ sends: [Send], from spool: SpooledShard, code: FragmentCode)
+        async -> [DeliveryMachine.Event]
+    {
+        let admission = StreamAdmission(streamCount: sends.count, limits: environment.streamLimits)
+        admission.closeShard()
+        let streams = sends.reduce(into: Streams()) { streams, send in
+            streams[send.target] = makeStream(
+                to: send.target, admission: admission, allocationVersion: send.allocationVersion,
+                minimumIndex: send.minimumIndex)
+        }
+        defer { for stream in streams.values { stream.cancel() } }
+        do {
+            try await makeTap(code, for: streams) { _ in }
+                .encode(spool, readingOn: environment.storage.workers)
+        } catch {
+            return await perform(sends) { _ in throw error }
+        }
+        return await perform(sends) { send in
+            do {
+                if let stream = streams[send.target] {
+                    return try await stream.finish(as: send.file.cid)
+                }
+            } catch is ShardStream.Interruption {
+                // This holder delayed the others. Alone, it may take as long as it needs.
+            }
+            return try await transmit(spool, code: code, for: send)
+        }
+    }
+
+    private func perform(
+        _ sends: [Send], using transfer: @escaping @Sendable (Send) async throws -> SignedReceipt
+    ) async -> [DeliveryMachine.Event] {
+        await withTaskGroup(of: DeliveryMachine.Event.self) { group in
+            for send in sends { group.addTask { await outcome(of: send, using: transfer) } }
+            return await group.reduce(into: []) { $0.append($1) }
+        }
+    }
+
+    private func outcome(of send: Send, using transfer: (Send) async throws -> SignedReceipt) async
+        -> DeliveryMachine.Event
+    {
         let peer = send.target.peer
         var owner = peer
         do {
             owner = try await record(of: peer).owner
-            let signed: SignedReceipt
-            if send.usesStream, let stream {
-                signed = try await stream.finish(as: send.file.cid)
-            } else {
-                signed = try await transmit(spool, scheme: scheme, for: send)
-            }
-            let receipt = try signed.verified(
+            let receipt = try await transfer(send).verified(
                 shard: send.file.cid, upload: upload, number: number, from: peer, signedBy: owner)
-            TransferMetrics.countDelivery(wasStreamed: send.usesStream && !isReplayed)
+            TransferMetrics.countDelivery(wasStreamed: send.usesStream)
             return .stored(receipt)
         } catch {
             if !Task.isCancelled { report(error, of: send) }
@@ -71,7 +143,7 @@ struct ShardSender: Sendable {
         }
     }
 
-    private func report(_ error: any Error, of send: DeliveryMachine.Send) {
+    private func report(_ error: any Error, of send: Send) {
         let metadata: Logger.Metadata = [
             "shard": "\(send.file.cid)", "peer": "\(send.target.peer)", "error": "\(error)",
         ]
@@ -83,13 +155,13 @@ struct ShardSender: Sendable {
     }
 
     private func transmit(
-        _ spool: SpooledShard, scheme: ErasureScheme?, for send: DeliveryMachine.Send
+        _ spool: SpooledShard, code: FragmentCode?, for send: Send
     ) async throws -> SignedReceipt {
         let workers = environment.storage.workers
-        if let fragment = send.target.fragment, let scheme {
+        if let fragment = send.target.fragment, let code {
             return try await transmit(
                 makeTransfer(.stream, send.allocationVersion, send.minimumIndex),
-                body: SpooledFragment(fragment, of: spool, scheme: scheme, workers: workers),
+                body: SpooledFragment(fragment, of: spool, code: code, workers: workers),
                 to: send.target.peer)
         }
         let framing = ShardFraming.archive(shard: send.file.cid, blockCount: send.file.blockCount)

@@ -51,12 +51,6 @@ final class ShardStream: Sendable {
 
     var isOpen: Bool { !queue.status.isClosed }
 
-    /// Why a stream has closed before its final frame; `nil` while it is open.
-    func failure() async -> (any Error)? {
-        guard !isOpen, case .failure(let error) = await start().result else { return nil }
-        return error
-    }
-
     /// Queues the buffers without copying them, and waits while the queue is full. Buffers that are
     /// written together cost one wake-up of the connection.
     func write(contentsOf buffers: [ByteBuffer]) async {

@@ -6,23 +6,19 @@ import ShardPlanner
 import ShardStorage
 
 /// One fragment computed from a sealed shard file, in `ShardFraming.stream`.
-///
-/// Each target reads the file by itself, so a stalled peer does not delay the others.
 struct SpooledFragment: AsyncSequence, Sendable {
     private let spool: SpooledShard
     private let extractor: FragmentExtractor
     private let workers: WorkerPool
 
-    init(_ number: Int, of file: ShardFile, scheme: ErasureScheme, workers: WorkerPool) throws {
-        try self.init(number, of: .file(file), scheme: scheme, workers: workers)
+    init(_ number: Int, of file: ShardFile, code: FragmentCode, workers: WorkerPool) throws {
+        try self.init(number, of: .file(file), code: code, workers: workers)
     }
 
-    init(_ number: Int, of spool: SpooledShard, scheme: ErasureScheme, workers: WorkerPool) throws {
+    init(_ number: Int, of spool: SpooledShard, code: FragmentCode, workers: WorkerPool) throws {
         self.spool = spool
         self.workers = workers
-        let layout = FragmentLayout(
-            dataCount: scheme.dataCount, parityCount: scheme.parityCount,
-            shardByteCount: spool.byteCount)
+        let layout = code.layout(shardByteCount: spool.byteCount)
         extractor = try FragmentExtractor(fragment: number, of: layout)
     }
 
@@ -30,10 +26,10 @@ struct SpooledFragment: AsyncSequence, Sendable {
     ///
     /// The file is verified last: receivers cannot detect corruption that preceded the encoding.
     static func describeAll(
-        of file: ShardFile, shard: ShardDescription, scheme: ErasureScheme, workers: WorkerPool
+        of file: ShardFile, shard: ShardDescription, code: FragmentCode, workers: WorkerPool
     ) async throws -> [ShardDescription] {
         var fragments: [ShardDescription] = []
-        let tap = try FragmentTap(scheme, streams: [:], hashers: workers) { fragments = $0 }
+        let tap = try FragmentTap(code, streams: [:], hashers: workers) { fragments = $0 }
         try await tap.encode(.file(file), readingOn: workers)
         let inspection = try await workers.run { try ShardInspection(file, shard) }
         while try await workers.run({ try inspection.advance() }) > 0 {

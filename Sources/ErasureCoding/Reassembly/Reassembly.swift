@@ -5,6 +5,7 @@ import ShardPlanner
 /// Restores a shard file from fragment files, without the cluster state.
 ///
 /// Sources are chosen for each row, so any damage is tolerated that leaves k intact cells in every row.
+/// The files may have different formats.
 package struct Reassembly {
     package let trailer: FragmentTrailer
     private let fragments: [FragmentFile]
@@ -23,7 +24,8 @@ package struct Reassembly {
         guard let first = fragments.first else { throw .noFragments }
         for other in fragments
         where other.trailer.header != first.trailer.header
-            || other.trailer.layout != first.trailer.layout
+            || other.trailer.layout.converted(to: first.trailer.layout.format)
+                != first.trailer.layout
         {
             throw .differentShards(Self.describe(first), Self.describe(other))
         }
@@ -77,10 +79,12 @@ package struct Reassembly {
         while true {
             let sources = try chooseSources(from: candidates)
             do {
-                return try FragmentDecoder(trailer.layout, sources: sources.map(\.trailer.number))
-                    .shardBytes(
-                        row: row, sections: sources.map { try $0.section(row: row) },
-                        header: trailer.header)
+                let decoder = try FragmentDecoder(
+                    trailer.layout, sources: sources.map(\.trailer.number),
+                    formats: sources.map(\.trailer.layout.format))
+                return try decoder.shardBytes(
+                    row: row, sections: sources.map { try $0.section(row: row) },
+                    header: trailer.header)
             } catch let error as ErasureError {
                 guard case .corruptFragment(let number, _) = error,
                     let index = candidates.firstIndex(where: { $0.trailer.number == number })

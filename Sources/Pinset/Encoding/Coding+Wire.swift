@@ -15,27 +15,61 @@ extension ErasureScheme: WireValue {
     }
 }
 
+extension FragmentFormat: WireValue {
+    var wire: CBOR { Int(rawValue).wire }
+
+    init(wire: CBOR) throws(WireError) {
+        guard let number = UInt8(exactly: try Int(wire: wire)), let format = Self(rawValue: number)
+        else { throw .badValue(what: "a fragment format") }
+        self = format
+    }
+
+    /// The last items of an array that names a format. Format 1 has none.
+    fileprivate var trailingItems: [CBOR] { self == .sha256Cells ? [] : [wire] }
+
+    fileprivate init(trailingItems items: some Collection<CBOR>) throws(WireError) {
+        self = .sha256Cells
+        if let item = items.first { self = try FragmentFormat(wire: item) }
+        guard items.count == trailingItems.count else { throw .badValue(what: "a fragment format") }
+    }
+}
+
+extension FragmentCode: WireValue {
+    var wire: CBOR {
+        .array([scheme.dataCount.wire, scheme.parityCount.wire] + format.trailingItems)
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        let items = wire.arrayValue ?? []
+        let scheme = try ErasureScheme(wire: .array(Array(items.prefix(2))))
+        self.init(scheme, format: try FragmentFormat(trailingItems: items.dropFirst(2)))
+    }
+}
+
 extension ShardCoding: WireValue {
-    var wire: CBOR { .array([scheme.wire, fragments.wire]) }
+    var wire: CBOR { .array([code.wire, fragments.wire]) }
 
     init(wire: CBOR) throws(WireError) {
         var arguments = ArgumentReader(wire.arrayValue ?? [], "a coding")
-        scheme = try arguments.take()
+        code = try arguments.take()
         fragments = try arguments.take()
         try arguments.finish()
-        guard fragments.count == scheme.fragmentCount else { throw .badValue(what: "a coding") }
+        guard fragments.count == code.scheme.fragmentCount else {
+            throw .badValue(what: "a coding")
+        }
     }
 }
 
 extension CodedShard: WireValue {
-    var wire: CBOR { .array([shard.wire, fragments.wire, receipts.wire]) }
+    var wire: CBOR { .array([shard.wire, fragments.wire, receipts.wire] + format.trailingItems) }
 
     init(wire: CBOR) throws(WireError) {
-        var arguments = ArgumentReader(wire.arrayValue ?? [], "a coded shard")
+        let items = wire.arrayValue ?? []
+        var arguments = ArgumentReader(items.prefix(3), "a coded shard")
         shard = try arguments.take()
         fragments = try arguments.take()
         receipts = try arguments.take()
-        try arguments.finish()
+        format = try FragmentFormat(trailingItems: items.dropFirst(3))
     }
 }
 

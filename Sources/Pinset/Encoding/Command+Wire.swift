@@ -239,10 +239,10 @@ extension Command {
             number = .discardIndex
             fields.put("layout", layout)
             fields.put("index", index)
-        case .retireForms(let shard, let scheme):
+        case .retireForms(let shard, let code):
             number = .retireForms
             fields.put("shard", shard)
-            fields.put("keep", optional: scheme)
+            fields.put("keep", optional: code)
         case .activateVersion(let version, let members):
             number = .activateVersion
             fields.put("version", version)

@@ -4,13 +4,13 @@ import ShardPlanner
 /// The files of a shard that a rebuild has found on the disks.
 package struct FoundShard: Sendable {
     package struct Coding: Sendable {
-        let scheme: ErasureScheme
+        let code: FragmentCode
         let fragments: [ShardDescription]
         let receipts: [[Receipt]]
 
         /// Both lists have an entry for every fragment number.
-        package init(scheme: ErasureScheme, fragments: [ShardDescription], receipts: [[Receipt]]) {
-            self.scheme = scheme
+        package init(code: FragmentCode, fragments: [ShardDescription], receipts: [[Receipt]]) {
+            self.code = code
             self.fragments = fragments
             self.receipts = receipts
         }
@@ -49,9 +49,7 @@ extension PinsetState {
             _ = accept(found.replicas, of: shard.cid, keeping: found.replicas, decision: decision)
             for coding in found.codings {
                 addCoding(
-                    ShardCoding(scheme: coding.scheme, fragments: coding.fragments.map(\.cid)),
-                    of: CodedShard(shard: shard, fragments: coding.fragments, receipts: []),
-                    decision: decision)
+                    coding.code, fragments: coding.fragments, to: shard.cid, decision: decision)
                 for (fragment, receipts) in zip(coding.fragments, coding.receipts) {
                     _ = accept(receipts, of: fragment.cid, keeping: receipts, decision: decision)
                 }

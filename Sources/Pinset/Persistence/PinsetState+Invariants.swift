@@ -101,7 +101,7 @@ extension PinsetState {
         var findings: [String] = []
         for (cid, shard) in shards {
             if let position = shard.fragmentOf {
-                let listed = shards[position.shard]?.coding(position.scheme)?.fragments[
+                let listed = shards[position.shard]?.coding(position.code)?.fragments[
                     position.number]
                 if listed != cid || !shard.uses.isEmpty {
                     findings.append("fragment \(cid) does not belong to exactly one shard")

@@ -95,7 +95,7 @@ struct ShardRowReader {
                         throw .missingField(what: "state", field: "fragment \(cid)")
                     }
                     file.fragmentOf = FragmentPosition(
-                        shard: shard, scheme: coding.scheme, number: number)
+                        shard: shard, code: coding.code, number: number)
                     table[cid] = file
                 }
             }

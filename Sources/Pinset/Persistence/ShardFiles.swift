@@ -16,7 +16,7 @@ package struct ShardFiles: Equatable, Sendable {
     }
 
     fileprivate struct Coding: Equatable, Sendable {
-        let scheme: ErasureScheme
+        let code: FragmentCode
         let fragments: [CID]
         /// By fragment number.
         let files: [[File]]
@@ -46,7 +46,7 @@ extension PinsetState {
         return last.map { shard in
             let codings = shard.codings.map {
                 ShardFiles.Coding(
-                    scheme: $0.scheme, fragments: $0.fragments, files: fragments(of: $0).map(intact)
+                    code: $0.code, fragments: $0.fragments, files: fragments(of: $0).map(intact)
                 )
             }
             return ShardFiles(replicas: intact(shard), codings: codings)
@@ -69,9 +69,9 @@ extension PinsetState {
         found.replicas = receipts(recorded.replicas, of: shard.cid)
         found.codings = recorded.codings.map { coding in
             FoundShard.Coding(
-                scheme: coding.scheme,
+                code: coding.code,
                 fragments: coding.fragments.map {
-                    ShardDescription(fragment: $0, of: shard, coding.scheme)
+                    ShardDescription(fragment: $0, of: shard, coding.code)
                 },
                 receipts: zip(coding.files, coding.fragments).map { receipts($0, of: $1) })
         }
@@ -80,8 +80,8 @@ extension PinsetState {
 }
 
 extension ShardDescription {
-    package init(fragment cid: CID, of shard: ShardDescription, _ scheme: ErasureScheme) {
-        let layout = scheme.layout(shardByteCount: shard.fileByteCount)
+    package init(fragment cid: CID, of shard: ShardDescription, _ code: FragmentCode) {
+        let layout = code.layout(shardByteCount: shard.fileByteCount)
         self.init(
             cid: cid, blockCount: layout.blockCount, payloadByteCount: layout.payloadByteCount,
             fileByteCount: layout.fileByteCount, depth: layout.depth)
@@ -115,15 +115,15 @@ extension ShardFiles.File: WireValue {
 }
 
 extension ShardFiles.Coding: WireValue {
-    var wire: CBOR { .array([scheme.wire, fragments.wire, files.wire]) }
+    var wire: CBOR { .array([code.wire, fragments.wire, files.wire]) }
 
     init(wire: CBOR) throws(WireError) {
         var values = ArgumentReader(wire.arrayValue ?? [], "fragments of a shard")
-        scheme = try values.take()
+        code = try values.take()
         fragments = try values.take()
         files = try values.take()
         try values.finish()
-        guard fragments.count == scheme.fragmentCount, files.count == fragments.count else {
+        guard fragments.count == code.scheme.fragmentCount, files.count == fragments.count else {
             throw .badValue(what: "fragments of a shard")
         }
     }

@@ -4,7 +4,8 @@ import ShardPlanner
 /// The replicas and fragments of one shard, as they are listed or would be after a change.
 struct ListedFiles: Equatable {
     struct Entry: Equatable {
-        let scheme: ErasureScheme?
+        /// `nil` for a replica.
+        let code: FragmentCode?
         let file: PlacementRule.File
         let isIntact: Bool
         let isOnline: Bool
@@ -12,7 +13,7 @@ struct ListedFiles: Equatable {
         var holder: PeerID { file.site.peer }
 
         func isCopy(of record: ShardRecord, on holder: PeerID) -> Bool {
-            self.holder == holder && scheme == record.fragmentOf?.scheme
+            self.holder == holder && code == record.fragmentOf?.code
                 && file.number == record.fileNumber
         }
     }
@@ -39,7 +40,7 @@ struct ListedFiles: Equatable {
     mutating func add(_ record: ShardRecord, on holder: PeerRecord, isIntact: Bool = true) {
         entries.append(
             Entry(
-                scheme: record.fragmentOf?.scheme,
+                code: record.fragmentOf?.code,
                 file: PlacementRule.File(holder.site, number: record.fileNumber),
                 isIntact: isIntact, isOnline: holder.isUp))
     }
@@ -51,13 +52,15 @@ struct ListedFiles: Equatable {
     }
 
     func tolerance(_ view: View) -> Tolerance {
+        var codes: [FragmentCode?] = []
         var forms: [StoredForm] = []
         for entry in entries
         where view == .listed || entry.isIntact && (view == .intact || entry.isOnline) {
-            if let index = forms.firstIndex(where: { $0.scheme == entry.scheme }) {
+            if let index = codes.firstIndex(of: entry.code) {
                 forms[index].files.append(entry.file)
             } else {
-                forms.append(StoredForm(scheme: entry.scheme, files: [entry.file]))
+                codes.append(entry.code)
+                forms.append(StoredForm(scheme: entry.code?.scheme, files: [entry.file]))
             }
         }
         return Tolerance(of: forms)

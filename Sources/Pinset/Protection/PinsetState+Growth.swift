@@ -24,7 +24,7 @@ extension PinsetState {
     /// Whether a shard is yet to be encoded for an automatic policy.
     func growsByEncoding(_ shard: ShardRecord) -> Bool {
         guard case .automatic(.erasure(let scheme)) = shard.redundancy else { return false }
-        return shard.coding(scheme) == nil
+        return shard.codings(of: scheme).isEmpty
     }
 
     /// Whether a shard needs a temporary replica to get the code of an automatic policy.

@@ -154,6 +154,7 @@ extension PinsetState {
 
     private static func largestFileByteCount(of shard: ShardRecord) -> Int {
         let byteCount = shard.description.fileByteCount
-        return shard.redundancy.scheme?.layout(shardByteCount: byteCount).fileByteCount ?? byteCount
+        return shard.redundancy.scheme?.largestFragmentByteCount(shardByteCount: byteCount)
+            ?? byteCount
     }
 }

@@ -15,8 +15,8 @@ package struct FoundFile: Equatable, Sendable {
 }
 
 extension FragmentPosition {
-    package init(of shard: CID, _ scheme: ErasureScheme, number: Int) {
-        self.init(shard: shard, scheme: scheme, number: number)
+    package init(of shard: CID, _ code: FragmentCode, number: Int) {
+        self.init(shard: shard, code: code, number: number)
     }
 
     /// Stands for the CID of a fragment that a recovery has not found, because only decoding the
@@ -38,7 +38,7 @@ extension ShardCoding {
         other.fragments.enumerated().filter { number, cid in
             cid != fragments[number]
                 && fragments[number]
-                    == FragmentPosition(of: shard, scheme, number: number).placeholder
+                    == FragmentPosition(of: shard, code, number: number).placeholder
         }.map { ($0, $1) }
     }
 
@@ -59,7 +59,7 @@ extension PinsetState {
             return shard.copy(on: holder) == nil && lacksCopy(of: file.cid, on: holder)
         }
         guard let parent = shards[position.shard], parent.fragmentOf == nil else { return false }
-        guard let coding = parent.coding(position.scheme) else {
+        guard let coding = parent.coding(position.code) else {
             return shards[file.cid] == nil && files(of: parent).allSatisfy(\.copies.isEmpty)
         }
         let listed = coding.fragments[position.number]
@@ -87,36 +87,33 @@ extension PinsetState {
         guard let shard = shards[position.shard], shard.fragmentOf == nil, shards[cid] == nil else {
             return
         }
-        let (scheme, former) = (position.scheme, shard.coding(position.scheme))
+        let (code, former) = (position.code, shard.coding(position.code))
         guard former.map({ $0.fragments[position.number] == position.placeholder }) ?? true else {
             return
         }
         var names =
             former?.fragments
-            ?? (0..<scheme.fragmentCount).map {
-                FragmentPosition(of: position.shard, scheme, number: $0).placeholder
+            ?? (0..<code.scheme.fragmentCount).map {
+                FragmentPosition(of: position.shard, code, number: $0).placeholder
             }
         names[position.number] = cid
         if let unnamed = shards[position.placeholder] { deleteShard(unnamed) }
         setCodings(shard.codings.filter { $0 != former }, of: position.shard)
-        let fragments = names.map { ShardDescription(fragment: $0, of: shard.description, scheme) }
-        addCoding(
-            ShardCoding(scheme: scheme, fragments: names),
-            of: CodedShard(shard: shard.description, fragments: fragments, receipts: []),
-            decision: shard.decision)
+        let fragments = names.map { ShardDescription(fragment: $0, of: shard.description, code) }
+        addCoding(code, fragments: fragments, to: position.shard, decision: shard.decision)
     }
 }
 
 extension FragmentPosition: WireValue {
-    var wire: CBOR { .array([shard.wire, scheme.wire, number.wire]) }
+    var wire: CBOR { .array([shard.wire, code.wire, number.wire]) }
 
     init(wire: CBOR) throws(WireError) {
         var values = ArgumentReader(wire.arrayValue ?? [], "position of a fragment")
         shard = try values.take()
-        scheme = try values.take()
+        code = try values.take()
         number = try values.take()
         try values.finish()
-        guard (0..<scheme.fragmentCount).contains(number) else {
+        guard (0..<code.scheme.fragmentCount).contains(number) else {
             throw .badValue(what: "position of a fragment")
         }
     }

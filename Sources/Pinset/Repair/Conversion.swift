@@ -11,7 +11,7 @@ package struct Conversion: Equatable, Sendable {
         /// Build a replica on this peer. Ordinary repair adds the others.
         case decode
         /// Verify this form (`nil` for replicas) against the block CIDs, then propose `retireForms`.
-        case retire(keeping: ErasureScheme?)
+        case retire(keeping: FragmentCode?)
     }
 
     package var shard: ShardRecord
@@ -75,22 +75,21 @@ extension PinsetState {
         return [Assignment(work: Conversion(shard: shard, step: next.step), line: line)]
     }
 
-    mutating func retireForms(_ cid: CID, keeping scheme: ErasureScheme?) throws(Refusal) -> Outcome
-    {
+    mutating func retireForms(_ cid: CID, keeping code: FragmentCode?) throws(Refusal) -> Outcome {
         guard let shard = shards[cid], shard.isConverting else { return .done }
-        guard retirement(of: shard)?.step == .retire(keeping: scheme),
+        guard retirement(of: shard)?.step == .retire(keeping: code),
             rules.enforcesGuard
-                ? passGuard(shard, without: { $0.scheme != shard.redundancy.scheme })
+                ? passGuard(shard, without: { $0.code != code })
                 : !awaitsSpreadInVersion4(shard)
         else {
             throw .badArgument(
                 "shard \(cid) is not complete in its required form, or an upload is using it")
         }
-        setCodings(shard.codings.filter { $0.scheme == scheme }, of: cid)
-        for coding in shard.codings where coding.scheme != scheme {
+        setCodings(shard.codings.filter { $0.code == code }, of: cid)
+        for coding in shard.codings where coding.code != code {
             for fragment in fragments(of: coding) { deleteShard(fragment) }
         }
-        if scheme != nil {
+        if code != nil {
             for copy in shard.copies { removeCopy(copy, of: cid) }
         }
         return .done
@@ -99,7 +98,7 @@ extension PinsetState {
     /// The holders that can take a fragment; `nil` if they are too few.
     func encodingTargets(of shard: ShardRecord, as scheme: ErasureScheme) -> [PeerID]? {
         let allowed = peersAllowed(for: shard)
-        let size = scheme.layout(shardByteCount: shard.description.fileByteCount).fileByteCount
+        let size = scheme.largestFragmentByteCount(shardByteCount: shard.description.fileByteCount)
         let isGrowth = growsByEncoding(shard)
         let targets = holders.filter {
             $0.isReliable && allowed?.contains($0.peer) != false
@@ -132,10 +131,10 @@ extension PinsetState {
             }
             return (.retire(keeping: nil), holders)
         }
-        guard let coding = shard.coding(scheme) else { return nil }
+        guard case .fragments(let coding) = requiredForm(of: shard) else { return nil }
         let holders = fragments(of: coding).compactMap { goodHolders(of: $0).first }
         guard holders.count == scheme.fragmentCount else { return nil }
-        return (.retire(keeping: scheme), holders)
+        return (.retire(keeping: coding.code), holders)
     }
 
     private func newForm(
@@ -146,7 +145,8 @@ extension PinsetState {
             if shard.hasGoodCopy(outside: lost) { return nil }
             return (.decode, pullers(of: shard, lost: lost, repairers: repairers).holders)
         }
-        if let coding = shard.coding(scheme), strength(ofCoding: coding, offline: lost) > 0 {
+        if shard.codings(of: scheme).contains(where: { strength(ofCoding: $0, offline: lost) > 0 })
+        {
             return nil
         }
         guard let targets = encodingTargets(of: shard, as: scheme) else { return nil }

@@ -65,7 +65,7 @@ extension PinsetState {
         var tasks: [Assignment<FragmentRepair>] = []
         var planned: [PlacementRule.File] = []
         for file in files where !file.hasGoodCopy(outside: lost) {
-            guard let position = file.fragmentOf, let coding = shard.coding(position.scheme),
+            guard let position = file.fragmentOf, let coding = shard.coding(position.code),
                 mayDecode(coding, offline: offline), isNeeded(position.shard)
             else { continue }
             let line = pullers(of: file, lost: lost, repairers: repairers, planned: planned)

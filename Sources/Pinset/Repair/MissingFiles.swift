@@ -23,7 +23,7 @@ extension PinsetState {
             for file in files(of: shard) where isShort(file, among: counted) {
                 let gone = file.copies.filter { !$0.isGood || !counted.contains($0.peer) }
                 let lacking = wantedCount(of: file, among: counted) - file.copies.count + gone.count
-                let size = file.fragmentOf?.scheme.layout(shardByteCount: meanSize).fileByteCount
+                let size = file.fragmentOf?.code.layout(shardByteCount: meanSize).fileByteCount
                 missing.fileCount += lacking * shardCount
                 missing.byteCount &+= lacking &* shardCount &* (size ?? meanSize)
                 for copy in gone { missing.fileCounts[copy.peer, default: 0] += shardCount }

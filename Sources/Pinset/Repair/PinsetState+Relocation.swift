@@ -57,8 +57,8 @@ extension PinsetState {
             return nil
         }
         // So does a missing file.
-        let (scheme, counted) = (step.file.fragmentOf?.scheme, peersThatCount(without: lost))
-        let form = files.filter { $0.fragmentOf?.scheme == scheme }
+        let (code, counted) = (step.file.fragmentOf?.code, peersThatCount(without: lost))
+        let form = files.filter { $0.fragmentOf?.code == code }
         return form.contains { isShort($0, among: counted) } ? nil : step
     }
 
@@ -67,7 +67,8 @@ extension PinsetState {
         -> RelocationStep?
     {
         let shard = files[0]
-        let form = files.filter { $0.fragmentOf?.scheme == shard.redundancy.scheme }
+        let required = requiredForm(of: shard)
+        let form = files.filter { required.includes($0.fragmentOf?.code) }
         guard let first = form.first, !shard.isConverting || awaitsSpread(shard),
             let improvement = rule(for: first, counting: \.isReliable)
                 .improvement(among: { form.indices.contains($0) ? eligible(form[$0]) : [] })

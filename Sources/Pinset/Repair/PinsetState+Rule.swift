@@ -13,7 +13,7 @@ extension PinsetState {
         counting counts: (PeerRecord) -> Bool
     ) -> PlacementRule {
         let shard = shard(of: file)
-        let coding = file.fragmentOf.flatMap { shard.coding($0.scheme) }
+        let coding = file.fragmentOf.flatMap { shard.coding($0.code) }
         return rule(for: shard, coding: coding, replacing: source, counting: counts)
     }
 

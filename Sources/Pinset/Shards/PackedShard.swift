@@ -53,15 +53,18 @@ struct PackedShard: Sendable {
             let redundancy = cursor.redundancy
             guard let scheme = redundancy.scheme, cursor.copyCount == 0 else { return nil }
             var signature: [Int] = []
-            signature.reserveCapacity(scheme.fragmentCount + 3)
+            signature.reserveCapacity(scheme.fragmentCount + 4)
             while try cursor.advance() {
-                guard cursor.scheme == scheme, let holder = cursor.onlyHolder else { return nil }
+                guard cursor.code?.scheme == scheme, let holder = cursor.onlyHolder else {
+                    return nil
+                }
                 signature.append(holder)
             }
             signature.sort()
             signature.append(scheme.dataCount)
             signature.append(redundancy.storedFactors.minimum)
-            return signature.count == scheme.fragmentCount + 2 ? signature : nil
+            signature.append(Int(cursor.code?.format.rawValue ?? 0))
+            return signature.count == scheme.fragmentCount + 3 ? signature : nil
         }
     }
 
@@ -83,13 +86,13 @@ struct PackedShard: Sendable {
     }
 
     /// The records of all codings, or of one, in order.
-    func fragments(of scheme: ErasureScheme? = nil, holders: [PeerID]) -> [ShardRecord] {
+    func fragments(of code: FragmentCode? = nil, holders: [PeerID]) -> [ShardRecord] {
         walk { (cursor) throws(WireError) in
             let shard = try cursor.cid()
             var records: [ShardRecord] = []
-            records.reserveCapacity(scheme?.fragmentCount ?? 0)
+            records.reserveCapacity(code?.scheme.fragmentCount ?? 0)
             while try cursor.advance() {
-                guard scheme == nil || cursor.scheme == scheme else { continue }
+                guard code == nil || cursor.code == code else { continue }
                 records.append(try cursor.record(of: shard, in: bytes, holders: holders))
             }
             return records
@@ -142,7 +145,9 @@ private enum FileFlag {
     static var listsCopies: Int { 8 }
     /// The compressed size follows the other sizes.
     static var compressed: Int { 16 }
-    static var limit: Int { 32 }
+    /// The coding that begins with this fragment has format 2.
+    static var xxh3Cells: Int { 32 }
+    static var limit: Int { 64 }
 }
 
 extension PackedWriter {
@@ -164,6 +169,10 @@ extension PackedWriter {
         if decision != 0 { flags |= FileFlag.ownDecision }
         if !hasOneCopy { flags |= FileFlag.listsCopies }
         if !inherits, shard.isCompressed { flags |= FileFlag.compressed }
+        if let position = file.fragmentOf, position.number == 0, position.code.format == .xxh3Cells
+        {
+            flags |= FileFlag.xxh3Cells
+        }
         put(flags)
         if isUsualCID { cid.withDigest { put(raw: $0) } } else { put(counted: cid.bytes) }
         if !inherits {
@@ -197,7 +206,7 @@ private struct FileCursor {
     private var decisionsOffset = 0
 
     /// `nil` at the shard itself.
-    private(set) var scheme: ErasureScheme?
+    private(set) var code: FragmentCode?
     private var fragmentNumber = 0
     private var flags = 0
     private var cidBytes = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -220,15 +229,18 @@ private struct FileCursor {
 
     /// Moves to the next fragment, if there is one.
     mutating func advance() throws(WireError) -> Bool {
-        if let scheme, fragmentNumber + 1 < scheme.fragmentCount {
+        if let code, fragmentNumber + 1 < code.scheme.fragmentCount {
             fragmentNumber += 1
-        } else {
-            if scheme == nil { reader.position = try offset(ofDecision: nil) }
-            if reader.isAtEnd { return false }
-            guard let next = try reader.scheme() else { throw PackedReader.malformed }
-            (scheme, fragmentNumber) = (next, 0)
+            try readFile()
+            return true
         }
+        if code == nil { reader.position = try offset(ofDecision: nil) }
+        if reader.isAtEnd { return false }
+        guard let scheme = try reader.scheme() else { throw PackedReader.malformed }
         try readFile()
+        let format: FragmentFormat = flags & FileFlag.xxh3Cells == 0 ? .sha256Cells : .xxh3Cells
+        code = FragmentCode(scheme, format: format)
+        fragmentNumber = 0
         return true
     }
 
@@ -269,19 +281,18 @@ private struct FileCursor {
         var record = ShardRecord(
             description: try description(), copies: copies, redundancy: redundancy,
             stored: .packed(bytes, offset: try offset(ofDecision: decision), holders: holders))
-        if let scheme {
-            record.fragmentOf = FragmentPosition(
-                shard: shard, scheme: scheme, number: fragmentNumber)
+        if let code {
+            record.fragmentOf = FragmentPosition(shard: shard, code: code, number: fragmentNumber)
         }
         return record
     }
 
     mutating func remainingCodings() throws(WireError) -> [ShardCoding] {
         var codings: [ShardCoding] = []
-        while try advance(), let scheme {
+        while try advance(), let code {
             if fragmentNumber == 0 {
-                codings.append(ShardCoding(scheme: scheme, fragments: []))
-                codings[codings.count - 1].fragments.reserveCapacity(scheme.fragmentCount)
+                codings.append(ShardCoding(code: code, fragments: []))
+                codings[codings.count - 1].fragments.reserveCapacity(code.scheme.fragmentCount)
             }
             codings[codings.count - 1].fragments.append(try cid())
         }

@@ -6,6 +6,15 @@ extension PinsetState {
     /// By fragment number.
     package func fragments(of coding: ShardCoding) -> [ShardRecord] { shards.fragments(of: coding) }
 
+    /// The format of new codings.
+    package var fragmentFormat: FragmentFormat {
+        clusterVersion >= FragmentFormat.xxh3Cells.requiredVersion ? .xxh3Cells : .sha256Cells
+    }
+
+    package func newCode(_ scheme: ErasureScheme) -> FragmentCode {
+        FragmentCode(scheme, format: fragmentFormat)
+    }
+
     /// A shard's record, followed by those of its fragments.
     package func files(of shard: ShardRecord) -> [ShardRecord] {
         [shard] + shard.codings.flatMap { fragments(of: $0) }
@@ -36,20 +45,21 @@ extension PinsetState {
                 throw .shardDiffers(cid)
             }
         }
-        let coding = ShardCoding(scheme: scheme, fragments: coded.fragments.map(\.cid))
+        let code = FragmentCode(scheme, format: coded.format)
+        let coding = ShardCoding(code: code, fragments: coded.fragments.map(\.cid))
         try check(coded, as: coding, against: reservation, in: id)
         let held = fragments(of: coding).count { !goodHolders(of: $0).isEmpty }
         guard max(held, coded.receipts.count) >= required else {
             throw .tooFewReceipts(found: coded.receipts.count, required: required)
         }
 
-        for (number, name) in shards[cid]?.coding(scheme)?.names(in: coding, of: cid) ?? [] {
-            nameFragment(FragmentPosition(of: cid, scheme, number: number), name)
+        for (number, name) in shards[cid]?.coding(code)?.names(in: coding, of: cid) ?? [] {
+            nameFragment(FragmentPosition(of: cid, code, number: number), name)
         }
         let alreadyHeld = shards[cid] != nil
         insertShard(
             coded.shard, redundancy: options.policy.redundancy, decision: reservation.decision)
-        addCoding(coding, of: coded, decision: reservation.decision)
+        addCoding(code, fragments: coded.fragments, to: cid, decision: reservation.decision)
         // Mixing two placements could put two fragments on one host, so the more complete one wins.
         // On a tie the new one wins, because its files have just been verified.
         let replacing = coded.receipts.count >= held + (rules.hasPlacementRule ? 0 : 1)
@@ -72,14 +82,14 @@ extension PinsetState {
     }
 
     mutating func addCoding(
-        _ coding: ShardCoding, of coded: CodedShard, decision: KeptDecision
+        _ code: FragmentCode, fragments: [ShardDescription], to cid: CID, decision: KeptDecision
     ) {
-        let cid = coded.shard.cid
+        let coding = ShardCoding(code: code, fragments: fragments.map(\.cid))
         guard let codings = shards[cid]?.codings, !codings.contains(coding) else { return }
-        for (number, fragment) in coded.fragments.enumerated() {
+        for (number, fragment) in fragments.enumerated() {
             insertShard(fragment, redundancy: .replicas(min: 1, max: 1), decision: decision)
             shards[fragment.cid]?.fragmentOf = FragmentPosition(
-                shard: cid, scheme: coding.scheme, number: number)
+                shard: cid, code: code, number: number)
         }
         setCodings(codings + [coding], of: cid)
     }
@@ -90,14 +100,14 @@ extension PinsetState {
         -> [Receipt]
     {
         guard rules.enforcesGuard, let shard = shards[coded.shard.cid],
-            let scheme = shards[coded.fragments[0].cid]?.fragmentOf?.scheme
+            let code = shards[coded.fragments[0].cid]?.fragmentOf?.code
         else { return coded.receipts }
         let before = ListedFiles(of: shard, in: self)
-        let taken = Set(before.entries.filter { $0.scheme == scheme }.map { domain(of: $0.holder) })
+        let taken = Set(before.entries.filter { $0.code == code }.map { domain(of: $0.holder) })
         let domains = Set(coded.receipts.map { domain(of: $0.peer) })
         guard !taken.isDisjoint(with: domains) else { return coded.receipts }
         var after = before.removing {
-            $0.scheme == scheme && domains.contains(domain(of: $0.holder))
+            $0.code == code && domains.contains(domain(of: $0.holder))
         }
         for receipt in coded.receipts {
             guard let number = reservation.fragmentNumber(of: receipt.peer),
@@ -143,7 +153,7 @@ extension PinsetState {
         let known = shards[cid]
         // Fragments encode the file, so its length must match as well.
         guard known?.fragmentOf == nil, known == nil || known?.description == coded.shard,
-            known?.coding(coding.scheme).map({ $0.isCompleted(by: coding, of: cid) })
+            known?.coding(coding.code).map({ $0.isCompleted(by: coding, of: cid) })
                 ?? fragments(of: coding).isEmpty
         else { throw .shardDiffers(cid) }
         for fragment in coded.fragments {
@@ -181,7 +191,7 @@ extension PinsetState {
 
     func siblings(of file: ShardRecord) -> [ShardCopy] {
         guard let position = file.fragmentOf,
-            let coding = shards[position.shard]?.coding(position.scheme)
+            let coding = shards[position.shard]?.coding(position.code)
         else { return [] }
         return fragments(of: coding).filter { $0.description.cid != file.description.cid }
             .flatMap(\.copies)

@@ -103,7 +103,7 @@ extension PinsetState {
         result.codings = shard.codings.map { coding in
             let files = fragments(of: coding).map(Placement.File.all)
             let stored = files.filter { !$0.isEmpty }.sorted { $0[0].peer < $1[0].peer }
-            return Placement.Coding(scheme: coding.scheme, fragments: stored)
+            return Placement.Coding(code: coding.code, fragments: stored)
         }
         add(shard.uses, to: &result)
         return result
@@ -163,7 +163,7 @@ extension PinsetState {
         return [group.sizes.lowerBound, group.sizes.upperBound].map { size in
             originals.map { original in
                 var file = original
-                let layout = file.fragmentOf?.scheme.layout(shardByteCount: size)
+                let layout = file.fragmentOf?.code.layout(shardByteCount: size)
                 file.description.fileByteCount = layout?.fileByteCount ?? size
                 return file
             }

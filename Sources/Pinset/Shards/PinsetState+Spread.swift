@@ -46,8 +46,9 @@ extension PinsetState {
     /// Whether a converting shard must keep its previous form until repair has spread the new one,
     /// which was written while a host was down or full.
     func awaitsSpread(_ shard: ShardRecord) -> Bool {
-        awaitsSpreadInVersion4(shard)
-            || !keepsProtection(shard) { $0.scheme != shard.redundancy.scheme }
+        if awaitsSpreadInVersion4(shard) { return true }
+        let required = requiredForm(of: shard)
+        return !keepsProtection(shard) { !required.includes($0.code) }
     }
 
     /// The condition that the state enforces before it has the guard.

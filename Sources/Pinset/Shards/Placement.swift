@@ -48,9 +48,11 @@ struct Placement: Hashable, Sendable {
     }
 
     struct Coding: Hashable, Sendable {
-        let scheme: ErasureScheme
+        let code: FragmentCode
         /// The files of each stored fragment, ordered by holder: fragments are interchangeable.
         let fragments: [[File]]
+
+        var scheme: ErasureScheme { code.scheme }
     }
 
     var kind: ShardKind

@@ -149,7 +149,12 @@ package struct ShardRecord: Equatable, Sendable {
             && left.storedDecision == right.storedDecision && Set(left.uses) == Set(right.uses)
     }
 
-    func coding(_ scheme: ErasureScheme) -> ShardCoding? { codings.first { $0.scheme == scheme } }
+    func coding(_ code: FragmentCode) -> ShardCoding? { codings.first { $0.code == code } }
+
+    /// The codings of one scheme, oldest first. They differ in their format.
+    func codings(of scheme: ErasureScheme) -> [ShardCoding] {
+        codings.filter { $0.scheme == scheme }
+    }
 
     func hasGoodCopy(outside peers: Set<PeerID>) -> Bool {
         copies.contains { $0.isGood && !peers.contains($0.peer) }

@@ -44,7 +44,7 @@ struct ShardTable: Sendable, Sequence {
             return coding.fragments.compactMap { self[$0] }
         }
         let together = index.first(hash: first.hashValue) { number -> [ShardRecord]? in
-            let records = self[number].shard.fragments(of: coding.scheme, holders: holders.ids)
+            let records = self[number].shard.fragments(of: coding.code, holders: holders.ids)
             let isMatch = records.elementsEqual(coding.fragments) { $0.description.cid == $1 }
             return isMatch ? records : nil
         }
@@ -220,7 +220,7 @@ struct ShardTable: Sendable, Sequence {
         var files = [shard]
         for coding in shard.codings {
             for (number, fragment) in coding.fragments.enumerated() {
-                let position = FragmentPosition(shard: cid, scheme: coding.scheme, number: number)
+                let position = FragmentPosition(shard: cid, code: coding.code, number: number)
                 guard let file = self[fragment], file.fragmentOf == position else {
                     preconditionFailure("shard \(cid) lacks the record of fragment \(number)")
                 }

@@ -71,7 +71,9 @@ package struct FinalSeal: Equatable, Sendable {
         sequel == Sequel() ? plainCommand : .catalog(.sealLastShard(self))
     }
 
-    var requiredVersion: Int {
+    var requiredVersion: Int { max(plainCommand.requiredVersion, sequelVersion) }
+
+    private var sequelVersion: Int {
         if case .commit = sequel.completion { return KeyedRequest.requiredVersion }
         if sequel.options?.base != nil { return KeyedRequest.requiredVersion }
         return max(4, sequel.completion?.command.requiredVersion ?? 4)

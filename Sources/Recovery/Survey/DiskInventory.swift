@@ -36,8 +36,8 @@ struct DiskInventory {
         }
         for (shard, found) in places {
             let files = found.map { all[Int($0.holder)].files[Int($0.file)] }
-            let codings = Dictionary(grouping: files.compactMap(\.position), by: \.scheme)
-            let strength = codings.map { Set($1.map(\.number)).count - $0.dataCount + 1 }
+            let codings = Dictionary(grouping: files.compactMap(\.position), by: \.code)
+            let strength = codings.map { Set($1.map(\.number)).count - $0.scheme.dataCount + 1 }
                 .reduce(files.count { $0.position == nil }, max)
             if strength > 0 { strengths[shard] = strength }
         }
@@ -55,12 +55,12 @@ struct DiskInventory {
     /// A fragment that no disk has gets a placeholder.
     func files(of shard: ShardDescription) -> FoundShard {
         var result = FoundShard()
-        var codings: [ErasureScheme: [[(cid: CID, receipt: Receipt)]]] = [:]
+        var codings: [FragmentCode: [[(cid: CID, receipt: Receipt)]]] = [:]
         for place in places[shard.cid] ?? [] {
             let holder = all[Int(place.holder)]
             let file = holder.files[Int(place.file)]
             let description = file.position.map {
-                ShardDescription(fragment: file.cid, of: shard, $0.scheme)
+                ShardDescription(fragment: file.cid, of: shard, $0.code)
             }
             let receipt = Receipt(
                 peer: holder.id, storageID: holder.storageID, generation: file.generation,
@@ -71,22 +71,22 @@ struct DiskInventory {
             }
             let empty = [[(cid: CID, receipt: Receipt)]](
                 repeating: [], count: position.scheme.fragmentCount)
-            codings[position.scheme, default: empty][position.number].append((file.cid, receipt))
+            codings[position.code, default: empty][position.number].append((file.cid, receipt))
         }
         // The rest of a conversion is of no use beside a readable form.
-        result.codings = codings.filter { scheme, files in
-            files.count { !$0.isEmpty } >= scheme.dataCount || strengths[shard.cid] == nil
+        result.codings = codings.filter { code, files in
+            files.count { !$0.isEmpty } >= code.scheme.dataCount || strengths[shard.cid] == nil
         }.sorted { "\($0.key)" < "\($1.key)" }.map { coding($0.key, of: shard, $0.value) }
         return result
     }
 
     /// The state allows a holder one fragment of a coding, and a disk may have several.
     private func coding(
-        _ scheme: ErasureScheme, of shard: ShardDescription,
+        _ code: FragmentCode, of shard: ShardDescription,
         _ files: [[(cid: CID, receipt: Receipt)]]
     ) -> FoundShard.Coding {
         let names = files.enumerated().map { number, found in
-            found.first?.cid ?? FragmentPosition(of: shard.cid, scheme, number: number).placeholder
+            found.first?.cid ?? FragmentPosition(of: shard.cid, code, number: number).placeholder
         }
         var receipts = zip(files, names).map { found, name in
             found.filter { $0.cid == name }.map(\.receipt)
@@ -94,8 +94,8 @@ struct DiskInventory {
         let numbers = Self.assign(receipts.map { $0.map(\.peer) })
         for number in receipts.indices { receipts[number].removeAll { numbers[$0.peer] != number } }
         return FoundShard.Coding(
-            scheme: scheme,
-            fragments: names.map { ShardDescription(fragment: $0, of: shard, scheme) },
+            code: code,
+            fragments: names.map { ShardDescription(fragment: $0, of: shard, code) },
             receipts: receipts)
     }
 

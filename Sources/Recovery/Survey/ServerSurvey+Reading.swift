@@ -185,7 +185,7 @@ private final class SurveyReader: Sendable {
             var description = shards[cid]
             if description == nil, let position = positions[cid], let shard = shards[position.shard]
             {
-                description = ShardDescription(fragment: cid, of: shard, position.scheme)
+                description = ShardDescription(fragment: cid, of: shard, position.code)
             }
             let newestFirst = files.sorted { $0.copy.generation > $1.copy.generation }
             let intact = try newestFirst.first { file in

@@ -89,7 +89,8 @@ extension FoundFile {
                 let scheme = try? ErasureScheme(
                     dataCount: trailer.layout.dataCount, parityCount: trailer.layout.parityCount)
             else { return nil }
-            return FragmentPosition(of: trailer.shard, scheme, number: trailer.number)
+            let code = FragmentCode(scheme, format: trailer.layout.format)
+            return FragmentPosition(of: trailer.shard, code, number: trailer.number)
         }
         self.init(copy.shard, generation: copy.generation, position: position)
     }

@@ -30,6 +30,8 @@ final class BlockLookup {
     private var environment: ReadEnvironment { reader.environment }
 
     func run() async throws -> ByteBuffer {
+        // Cells of different shards can have the same checksum, so it selects no content.
+        guard !cid.isCellChecksum else { throw BlockReadError.notFound(cid) }
         var applied = environment.driver.position.applied
         // A root may just have been committed, or its shards moved, compacted or converted.
         for _ in 0..<2 {

@@ -6,6 +6,7 @@ import NIOCore
 import PeerRuntime
 import Pinset
 import PosixIO
+import ShardStorage
 
 /// Requests a block by CID from other peers, for when no index says where it is.
 struct PeerSearch: Sendable {
@@ -161,7 +162,7 @@ struct PeerSearch: Sendable {
                 return .absent
             }
             let isIntact = try await environment.storage.hashers.run {
-                try bytes.withUnsafeReadableBytes { try BlockVerifier().verify(cid, $0) }
+                try bytes.withUnsafeReadableBytes { try BlockVerifier().verifySection(cid, $0) }
             }
             if isIntact { return .block(bytes) }
             environment.log.error(

@@ -52,7 +52,7 @@ extension ShardReader {
             // A head that is malformed, or names an unknown hash function, is corrupt.
             guard let head = try? ShardSectionHead.parse(bytes, offset: 0) else { return false }
             let cell = UnsafeRawBufferPointer(rebasing: bytes[head.byteCount...])
-            return (try? BlockVerifier().verify(head.cid, cell)) == true
+            return (try? BlockVerifier().verifySection(head.cid, cell)) == true
         }
     }
 }

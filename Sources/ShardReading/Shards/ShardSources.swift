@@ -36,7 +36,7 @@ struct ShardSources: Sendable {
 
     let description: ShardDescription
     private let replicas: [Candidate]
-    private let codings: [(scheme: ErasureScheme, fragments: [Candidate])]
+    private let codings: [(code: FragmentCode, fragments: [Candidate])]
 
     init(_ shard: ShardRecord, in state: PinsetState, localPeer: PeerID) {
         description = shard.description
@@ -46,7 +46,7 @@ struct ShardSources: Sendable {
             let fragments = coding.fragments.enumerated().flatMap { number, cid in
                 state.shard(cid).map { Self.candidates($0, fragment: number, isLocal) } ?? []
             }
-            return (coding.scheme, fragments)
+            return (coding.code, fragments)
         }
     }
 
@@ -68,7 +68,8 @@ struct ShardSources: Sendable {
         var best = ranked(replicas, conditions).first.map {
             (route: ShardRoute.replica($0.file), penalty: penalty($0, conditions))
         }
-        for (scheme, fragments) in codings {
+        for (code, fragments) in codings {
+            let scheme = code.scheme
             var chosen: [Int: StoredFile] = [:]
             var worst = 0
             for candidate in ranked(fragments, conditions, dataCount: scheme.dataCount)
@@ -79,9 +80,7 @@ struct ShardSources: Sendable {
             // Too few to decode, but data fragments still yield their own cells.
             if chosen.count < scheme.dataCount { worst = .max }
             if let best, best.penalty <= worst { continue }
-            let layout = FragmentLayout(
-                dataCount: scheme.dataCount, parityCount: scheme.parityCount,
-                shardByteCount: description.fileByteCount)
+            let layout = code.layout(shardByteCount: description.fileByteCount)
             best = (.fragments(layout, chosen), worst)
         }
         return best?.route
@@ -92,7 +91,7 @@ struct ShardSources: Sendable {
         ReadFailure(
             unreachable: peers.intersection(conditions.unreachable),
             corrupt: Set(conditions.excluded.intersection(all.map(\.file)).map(\.peer)),
-            scheme: codings.first?.scheme)
+            scheme: codings.first?.code.scheme)
     }
 
     /// Healthy files first, then those that need no decoding, then local ones.

@@ -185,7 +185,7 @@ package final class ShardFile: Sendable {
             return true
         }
         try file.readAll(into: space, at: block.offset)
-        guard try BlockVerifier().verify(block.cid, UnsafeRawBufferPointer(space)) else {
+        guard try BlockVerifier().verifySection(block.cid, UnsafeRawBufferPointer(space)) else {
             verified.removeAll()
             return false
         }

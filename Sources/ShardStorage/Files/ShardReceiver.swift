@@ -5,7 +5,8 @@ import ShardPlanner
 
 /// Verifies an incoming shard and writes the same file that the sender has. One task uses it.
 ///
-/// Each block is copied once, into the writer's segment, and hashed there while later blocks arrive.
+/// Each block is copied once, into the writer's segment, and hashed there while later blocks arrive. A
+/// cell's checksum is cheap, and is computed while the copy is still in the processor's cache.
 package final class ShardReceiver {
     /// Returns the current reservation, given the number of bytes that the file needs.
     package typealias ReservationLookup = @Sendable (_ neededByteCount: Int) async throws -> Int
@@ -29,8 +30,8 @@ package final class ShardReceiver {
     private var order: ShardOrder
     /// The received part of a section head or of the final frame.
     private var partial: [UInt8] = []
-    /// The section that is being filled, if it is an envelope.
-    private var envelope: BorrowedSection?
+    /// The section that is being filled.
+    private var section: BorrowedSection?
 
     /// - Parameters:
     ///   - hashers: `nil` only if this process computed the CIDs from the bytes that it passes.
@@ -163,11 +164,14 @@ package final class ShardReceiver {
         piece.moveReaderIndex(forwardBy: count)
         let unfilled = UnsafeMutableRawBufferPointer(rebasing: space[count...])
         phase = unfilled.isEmpty ? .sectionHead : .block(head, unfilled: unfilled)
-        if unfilled.isEmpty { try indexEnvelope() }
+        if unfilled.isEmpty { try endSection() }
     }
 
-    private func indexEnvelope() throws {
-        guard let header = try envelope.take()?.envelope() else { return }
+    private func endSection() throws {
+        guard let section = section.take() else { return }
+        if section.cid.isCellChecksum, verifier != nil { try section.verify() }
+        guard section.cid.isEnvelope else { return }
+        let header = try section.envelope()
         try writer.declareEnvelope(of: header.block, blockByteCount: header.blockByteCount)
     }
 
@@ -196,9 +200,9 @@ package final class ShardReceiver {
         let (space, segment) = try await writer.allocateSection(head, isListNode: kind == .listNode)
         let section = BorrowedSection(
             cid: head.cid, block: UnsafeRawBufferPointer(space), offset: start)
-        verifier?.append(section, in: segment)
-        if head.cid.isEnvelope { envelope = section }
-        if space.isEmpty { try indexEnvelope() } else { phase = .block(head, unfilled: space) }
+        if !head.cid.isCellChecksum { verifier?.append(section, in: segment) }
+        self.section = section
+        if space.isEmpty { try endSection() } else { phase = .block(head, unfilled: space) }
     }
 
     /// Rejects growth beyond the reservation.

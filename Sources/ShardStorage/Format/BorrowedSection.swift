@@ -1,5 +1,6 @@
 import Multiformats
 import PosixIO
+import ShardPlanner
 
 /// A section whose block stays in the buffer where it was received or read.
 ///
@@ -11,6 +12,13 @@ struct BorrowedSection: VerifiableBlock, @unchecked Sendable {
     let offset: UInt64
 
     func withBytes<Value>(_ body: (UnsafeRawBufferPointer) -> Value) -> Value { body(block) }
+
+    /// - Throws: `ShardContentError.wrongHash` unless the block matches its CID.
+    func verify() throws {
+        guard try BlockVerifier().verifySection(cid, block) else {
+            throw ShardContentError.wrongHash(cid, offset: offset)
+        }
+    }
 
     /// The header of a section that is an envelope.
     func envelope() throws(ShardContentError) -> BlockEnvelope {
@@ -36,9 +44,11 @@ struct BorrowedSection: VerifiableBlock, @unchecked Sendable {
 }
 
 extension BlockBatch<BorrowedSection> {
-    /// - Throws: `ShardContentError.wrongHash` for the first block that does not match its CID.
+    /// - Throws: `ShardContentError.wrongHash` for a block that does not match its CID.
     func verify() throws {
-        guard let corrupt = try firstMismatch() else { return }
+        for cell in blocks where cell.cid.isCellChecksum { try cell.verify() }
+        let hashed = BlockBatch(blocks.filter { !$0.cid.isCellChecksum })
+        guard let corrupt = try hashed.firstMismatch() else { return }
         throw ShardContentError.wrongHash(corrupt.cid, offset: corrupt.offset)
     }
 }

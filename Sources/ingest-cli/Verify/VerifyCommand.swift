@@ -208,7 +208,8 @@ struct VerifyCommand: AsyncParsableCommand {
         _ copy: ShardTable.Copy, of shard: ShardTable.Shard
     ) throws -> ShardTable.Shard {
         guard let cid = copy.file, let code = shard.erasure else { return shard }
-        let layout = try ErasureScheme(parsing: code)
+        // The number of blocks is the same in all formats.
+        let layout = try FragmentCode(ErasureScheme(parsing: code), format: .sha256Cells)
             .layout(shardByteCount: Int(clamping: shard.fileBytes))
         var fragment = shard
         (fragment.cid, fragment.blocks) = (cid, UInt64(layout.blockCount))
@@ -263,6 +264,10 @@ struct VerifyCommand: AsyncParsableCommand {
 
         func load(_ cid: CID) async -> Loaded {
             do {
+                if cid.isCellChecksum, let peer {
+                    // The holder has compared the cell with its checksum.
+                    return .success(try await client.loadBlock(cid, in: root, from: peer))
+                }
                 return .success(try await client.loadVerifiedBlock(cid, in: root, from: peer))
             } catch {
                 return .failure(error)

@@ -52,8 +52,9 @@ struct SettingValues {
         guard let version = Int(given), ClusterVersion.served.contains(version) else {
             throw ConfigurationError.value(
                 .maxVersion, given: given,
-                allowed: "empty, \(ClusterVersion.served.lowerBound) or \(ClusterVersion.newest), "
-                    + "because this release runs no other cluster version")
+                allowed: "empty, or from \(ClusterVersion.served.lowerBound) to "
+                    + "\(ClusterVersion.newest), because this release runs no other cluster version"
+            )
         }
         return version
     }

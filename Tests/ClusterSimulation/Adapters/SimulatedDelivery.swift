@@ -58,14 +58,15 @@ final class SimulatedDelivery: Adapter {
 
     func run(_ shard: ShardDescription, then sequel: FinalSeal.Sequel) async throws {
         defer { cancel() }
+        let format = peer.state.fragmentFormat
         if let scheme = plan.options.policy.redundancy.forShard(fileByteCount: shard.fileByteCount)
             .scheme
         {
-            fragments = Content.fragments(of: shard, scheme)
+            fragments = Content.fragments(of: shard, FragmentCode(scheme, format: format))
         }
         var machine = DeliveryMachine(
             upload: place.upload, number: place.number, shard: shard, fragments: fragments,
-            coordinator: peer.id, streams: streams.map(\.target), sequel: sequel)
+            format: format, coordinator: peer.id, streams: streams.map(\.target), sequel: sequel)
         var events: [Event] = [.start]
         while !isCancelled {
             if !daemon.unreachable.isEmpty { world.newData?.noteFailedTransfer(at: place) }

@@ -50,8 +50,8 @@ struct SimulatedRepairLane: HolderAdapter {
         case .rebuild(_, let sources, let slot), .decode(let sources, let slot):
             let isCorrect = try await decode(sources)
             return .stored(try await store(slot.file, isCorrect: isCorrect, on: holder.id, slot))
-        case .encode(let copy, let scheme, let targets, let slot):
-            return .encoded(try await encode(copy, as: scheme, on: targets, slot))
+        case .encode(let copy, let code, let targets, let slot):
+            return .encoded(try await encode(copy, as: code, on: targets, slot))
         case .adopt(let kept, let generation, let slot):
             let copy = try await local.store.renew(kept, generation: generation)
             local.reconciler.notify(.renamed(kept, to: copy))
@@ -104,17 +104,18 @@ struct SimulatedRepairLane: HolderAdapter {
     }
 
     private func encode(
-        _ copy: ShardCopyID, as scheme: ErasureScheme, on targets: [PeerRecord], _ slot: Slot
+        _ copy: ShardCopyID, as code: FragmentCode, on targets: [PeerRecord], _ slot: Slot
     ) async throws -> CodedShard {
         guard try await isIntact(copy) else { throw Failure.corrupt }
-        let fragments = Content.fragments(of: slot.file, scheme)
+        let fragments = Content.fragments(of: slot.file, code)
         var receipts: [Receipt] = []
         for (fragment, target) in zip(fragments, targets) {
             world.provokeCrash(of: peer)
             let receipt = try await store(fragment, on: target.peer, slot)
             receipts.append(receipt)
         }
-        return CodedShard(shard: slot.file, fragments: fragments, receipts: receipts)
+        return CodedShard(
+            shard: slot.file, fragments: fragments, format: code.format, receipts: receipts)
     }
 
     private func store(

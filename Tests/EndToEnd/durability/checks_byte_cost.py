@@ -32,11 +32,11 @@ COUNTERS = {
 # Hashed and read bytes per byte of content at most, and the share of the lanes in use at least. Sharing lanes between
 # requests depends on timing, so the last figure is what the requests reach alone.
 BUDGETS = {
-    'upload': (3.6, 0.02, 0.6),
+    'upload': (1.05, 0.02, 0.6),
     'read': (1.05, 1.02, 0.6),
-    'add': (3.6, 0.02, 0.4),
+    'add': (1.05, 0.02, 0.4),
     'get': (1.05, 1.02, 0.45),
-    'parts and their read': (4.6, 1.05, 0.4),
+    'parts and their read': (2.1, 1.05, 0.4),
 }
 # Indexes and other small shards have five replicas each, which are sent once they are complete.
 SMALL_FILES = {'upload': 10, 'read': 0, 'add': 10, 'get': 0, 'parts and their read': 20}

@@ -146,8 +146,18 @@ def spare_peers_rebuild_two_lost_peers_from_k_fragments(bench):
 @expects_errors(CORRUPTION)
 @mark('ci')
 def damaged_fragments_are_detected_and_rebuilt(bench):
+    damage_fragments(bench, SETTINGS)
+
+
+@expects_errors(CORRUPTION)
+@mark('ci')
+def damaged_fragments_of_format_1_are_detected_and_rebuilt(bench):
+    damage_fragments(bench, SETTINGS | {'INGESTD_CLUSTER_MAX_VERSION': '10'})
+
+
+def damage_fragments(bench, environment):
     files = dataset('fragments', *[MIB] * 7)
-    with Cluster(bench, environment=SETTINGS) as cluster:
+    with Cluster(bench, environment=environment) as cluster:
         root = cluster.add(files, shard_size=MIB + 100_000, erasure='2+1')
         cluster.expect_agreement()
         intact = contents(cluster.peers)
@@ -295,6 +305,7 @@ CHECKS = [
     fragments_take_one_and_a_half_times_the_space,
     spare_peers_rebuild_two_lost_peers_from_k_fragments,
     damaged_fragments_are_detected_and_rebuilt,
+    damaged_fragments_of_format_1_are_detected_and_rebuilt,
     a_root_converts_to_fragments_and_back,
     a_kill_during_a_conversion_loses_nothing,
     fragments_are_rebalanced_and_drained,

@@ -15,7 +15,7 @@ from systems.volumes import run
 SCRIPT = pathlib.Path(__file__).with_name('guest.sh')
 PACKAGES = (
     'systemd-sysv udev dbus kmod linux-image-amd64 nfs-kernel-server netbase curl adduser ca-certificates '
-    'libisal2 libsqlite3-0 libssl3 libzstd1')
+    'libisal2 libsqlite3-0 libssl3 libxxhash0 libzstd1')
 SMALL_INITRD = (
     'd=$1/etc/initramfs-tools; mkdir -p $d/conf.d; echo MODULES=list >$d/conf.d/small; '
     'printf "%s\\n" virtio_pci virtio_blk ext4 crc32c_generic >$d/modules')

@@ -178,7 +178,7 @@ struct DiskPlacementTests {
         var planner = cluster.state.planner
         let policy = try AllocationPolicy(DatasetCluster.redundancy(redundancy))
         let (size, total) = (120_000, cluster.state.holders.reduce(0) { $0 + $1.capacityByteCount })
-        let file = policy.erasure?.layout(shardByteCount: size).fileByteCount ?? size
+        let file = policy.erasure?.largestFragmentByteCount(shardByteCount: size) ?? size
         var (used, number) = ([PeerID: Int](), 0)
         while used.values.reduce(0, +) < total / 10 * 8 {
             let chosen = try planner.place(

@@ -160,9 +160,9 @@ struct FragmentTests {
         try cluster.add("r", ["s"], as: "3")
         for (target, fileCount) in [("4+2", 6), ("2+2", 4), ("3", 3)] {
             try cluster.convert("r", to: target)
-            let scheme = try DatasetCluster.redundancy(target).scheme
+            let code = try DatasetCluster.redundancy(target).scheme.map(cluster.state.newCode)
             #expect(throws: Refusal.self) {
-                try cluster.run(.retireForms(Names.cid("s"), keeping: scheme))
+                try cluster.run(.retireForms(Names.cid("s"), keeping: code))
             }
             try cluster.converge { #expect($0.health(ofRoot: root) == .healthy) }
             #expect(try cluster.holders("s").count == fileCount)

@@ -18,7 +18,7 @@ struct GrowthTests {
     {
         let policy = try AllocationPolicy(DatasetCluster.redundancy(redundancy))
         let fileByteCount =
-            policy.erasure?.layout(shardByteCount: Self.shardByteCount).fileByteCount
+            policy.erasure?.largestFragmentByteCount(shardByteCount: Self.shardByteCount)
             ?? Self.shardByteCount
         func fitting(_ disks: [PeerCapacity]) -> Int {
             UsableCapacity(
@@ -55,11 +55,12 @@ struct GrowthTests {
     @Test(arguments: [[40, 40, 400], [40, 40, 40, 160, 160, 160]])
     func aPlanChecksEachRefusedKindOfMoveOnce(diskSizes: [Int]) throws {
         let policy = try AllocationPolicy(DatasetCluster.redundancy("4+2"))
-        let layout = try #require(policy.erasure).layout(shardByteCount: Self.shardByteCount)
-        var cluster = try Self.cluster(diskSizes: diskSizes.map { $0 * layout.fileByteCount })
+        let size = try #require(policy.erasure)
+            .largestFragmentByteCount(shardByteCount: Self.shardByteCount)
+        var cluster = try Self.cluster(diskSizes: diskSizes.map { $0 * size })
         try cluster.add("root", (0..<35).map { "s\($0)" }, as: "4+2")
         if diskSizes.count == 3 {
-            try cluster.attach("c3.", to: "c", capacity: 400 * layout.fileByteCount)
+            try cluster.attach("c3.", to: "c", capacity: 400 * size)
         }
 
         var planner = BalancePlanner(cluster.state, moveLimit: .max)

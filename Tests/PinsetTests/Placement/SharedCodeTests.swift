@@ -75,7 +75,7 @@ struct SharedCodeTests {
         try cluster.stop([c])
         try cluster.addAsBob(code)
         try cluster.converge()
-        #expect(try cluster.record("r").coding(ErasureScheme(parsing: "4+2")) != nil)
+        #expect(try cluster.record("r").codings(of: ErasureScheme(parsing: "4+2")).count == 1)
         try cluster.start([c])
         try cluster.converge()
         #expect(try !cluster.record("r").isConverting && cluster.tolerance("r")?.hosts == 1)

@@ -105,9 +105,11 @@ struct DatasetCluster {
             try run(.sealShard(id, number: number, shard, receipts: log.receipts(peers, of: shard)))
             return
         }
-        let size = scheme.layout(shardByteCount: shard.fileByteCount).fileByteCount
+        let code = state.newCode(scheme)
+        let size = code.layout(shardByteCount: shard.fileByteCount).fileByteCount
+        let suffix = code.format == .sha256Cells ? "" : " in format 2"
         let fragments = (0..<scheme.fragmentCount).map {
-            TestCluster.shard("\(shard.cid) \(scheme) \($0)", file: size)
+            TestCluster.shard("\(shard.cid) \(scheme) \($0)\(suffix)", file: size)
         }
         let receipts = zip(peers, reservation.fragmentNumbers).flatMap {
             log.receipts([$0], of: fragments[$1])
@@ -115,7 +117,8 @@ struct DatasetCluster {
         try run(
             .sealFragments(
                 id, number: number,
-                CodedShard(shard: shard, fragments: fragments, receipts: receipts)))
+                CodedShard(
+                    shard: shard, fragments: fragments, format: code.format, receipts: receipts)))
     }
 
     mutating func commit(
@@ -230,7 +233,7 @@ struct DatasetCluster {
             case .encode(let scheme, let targets):
                 try repair(shard, .encode(scheme, fragmentByteCount: 101_000), on: targets)
             case .decode: try repair(shard, .copy, on: [peer])
-            case .retire(let scheme): try run(.retireForms(shard.cid, keeping: scheme))
+            case .retire(let code): try run(.retireForms(shard.cid, keeping: code))
             }
         } else if let copy = state.surplusCopies(toDropBy: peer, limit: 1).first {
             try run(.dropSurplus(copy.peer, shard: copy.shard, generation: copy.generation))

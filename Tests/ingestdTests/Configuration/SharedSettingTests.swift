@@ -25,7 +25,7 @@ struct SharedSettingTests {
         #expect(try shared(own) == shared([:]))
     }
 
-    @Test(arguments: ["8", "11", "nine"])
+    @Test(arguments: ["8", "12", "nine"])
     func aClusterVersionThatIsNotServedIsRefused(text: String) {
         #expect(throws: ConfigurationError.self) { try SettingValues { _ in text }.maxVersion() }
     }

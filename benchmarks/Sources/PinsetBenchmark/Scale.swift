@@ -169,7 +169,8 @@ enum Scale {
         let shard = ShardDescription(
             cid: cluster.makeCID(.dagCBOR), blockCount: 4094,
             payloadByteCount: shardByteCount - (1 << 19), fileByteCount: shardByteCount, depth: 1)
-        let layout = scheme.layout(shardByteCount: shardByteCount)
+        let code = cluster.state.newCode(scheme)
+        let layout = code.layout(shardByteCount: shardByteCount)
         let fragments = decision.chosen.map { _ in
             ShardDescription(
                 cid: cluster.makeCID(.dagCBOR), blockCount: layout.blockCount,
@@ -179,7 +180,7 @@ enum Scale {
         let receipts = zip(fragments, decision.chosen).map { Cluster.receipts(of: $0, [$1]) }
         var found = FoundShard()
         found.codings = [
-            FoundShard.Coding(scheme: scheme, fragments: fragments, receipts: receipts)
+            FoundShard.Coding(code: code, fragments: fragments, receipts: receipts)
         ]
         found.decision = decision
         try cluster.state.install(shard, found: found, in: id)
