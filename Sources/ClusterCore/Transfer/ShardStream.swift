@@ -23,8 +23,6 @@ final class ShardStream: Sendable {
 
     /// The most that is encrypted in one step. A connection keeps its largest ciphertext buffer.
     static let pieceByteCount = SegmentPool.segmentByteCount / 4
-    /// What a peer must receive per interval, however long its queue is.
-    private static let sufficientByteCount = 1 << 20
     static let startByteCount = 256 << 10
     /// Intervals without progress before an idle stream ends, well within the connection's timeouts.
     private static let idleIntervalLimit = 5
@@ -36,8 +34,7 @@ final class ShardStream: Sendable {
     /// Unstructured, because it spans many calls of the writer. `finish` awaits it; `cancel` ends it.
     private let task = Mutex<Task<SignedReceipt, any Error>?>(nil)
 
-    /// - Parameter interval: The time in which the peer must receive half of the queue, or
-    ///   1 MiB if that is less.
+    /// - Parameter interval: The time over which its progress is compared with that of other streams.
     init(
         admission: StreamAdmission, interval: Duration = .seconds(3),
         request: @escaping Request
@@ -93,10 +90,13 @@ final class ShardStream: Sendable {
                 defer { queue.close() }
                 let status = queue.status
                 if status.isClosed { throw CancellationError() }
+                admission.survey.insert(queue)
+                defer { admission.survey.remove(queue) }
                 if status.isFinished { return try await request(queue) }
                 guard admission.admit() else { throw Interruption.overBudget }
                 defer { admission.endStream() }
-                return try await ShardStream.supervise(request, body: queue, every: interval)
+                return try await ShardStream.supervise(
+                    request, body: queue, in: admission.survey, every: interval)
             }
             task = started
             return started
@@ -104,12 +104,13 @@ final class ShardStream: Sendable {
     }
 
     private static func supervise(
-        _ request: @escaping Request, body: PieceQueue, every interval: Duration
+        _ request: @escaping Request, body: PieceQueue, in survey: StreamSurvey,
+        every interval: Duration
     ) async throws -> SignedReceipt {
         try await withThrowingTaskGroup(of: SignedReceipt?.self) { group in
             group.addTask { try await request(body) }
             group.addTask {
-                try await checkProgress(of: body, every: interval)
+                try await checkProgress(of: body, in: survey, every: interval)
                 return nil
             }
             defer {
@@ -124,21 +125,23 @@ final class ShardStream: Sendable {
     }
 
     /// Returns after the final frame; from then on the connection's timeouts apply.
-    private static func checkProgress(of queue: PieceQueue, every interval: Duration) async throws {
-        var previous = queue.status
+    private static func checkProgress(
+        of queue: PieceQueue, in survey: StreamSurvey, every interval: Duration
+    ) async throws {
+        var previous = survey.snapshot
+        var takenByteCount = 0
         var idleCount = 0
         while true {
             try await Task.sleep(for: interval)
-            let current = queue.status
-            if current.isFinished { return }
-            let sent = current.takenByteCount - previous.takenByteCount
-            let half = current.capacity / 2
-            if sent < min(half, sufficientByteCount), previous.queuedByteCount > half {
+            let (status, current) = (queue.status, survey.snapshot)
+            if status.isFinished { return }
+            if StreamSurvey.isSlow(ObjectIdentifier(queue), from: previous, to: current) {
                 throw Interruption.slow
             }
-            idleCount = sent > 0 ? 0 : idleCount + 1
+            idleCount = status.takenByteCount > takenByteCount ? 0 : idleCount + 1
             if idleCount >= idleIntervalLimit { throw Interruption.idle }
             previous = current
+            takenByteCount = status.takenByteCount
         }
     }
 }

@@ -9,6 +9,7 @@ final class StreamLimits: Sendable {
     private let totalByteCount: Int
     private let fullQueueByteCount: Int
     private let openCount = Mutex(0)
+    fileprivate let survey = StreamSurvey()
 
     init(memory: MemoryBudget) {
         let share = memory.scaled(SegmentPool.segmentByteCount)
@@ -59,6 +60,8 @@ final class StreamAdmission: Sendable {
     deinit { closeShard() }
 
     var queueByteCount: Int { limits.queueByteCount(streamCount: streamCount) }
+
+    var survey: StreamSurvey { limits.survey }
 
     func admit() -> Bool {
         state.withLock { state in
