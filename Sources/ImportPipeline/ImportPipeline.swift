@@ -30,6 +30,8 @@ package final class ImportPipeline {
     /// Whether memory is held for the successor of `current`, so that handing in bytes never waits.
     private var isNextReserved = true
     private var inFlight: [Slab] = []
+    /// Whether a slab has been filled since `prepare` last settled one without waiting.
+    private var isOutputDue = false
     /// Start of the bytes of `current` that belong to no chunk yet.
     private var pendingOffset = 0
     /// Where `current` counts as full: after the last whole chunk of a fixed size, or its end.
@@ -77,11 +79,16 @@ package final class ImportPipeline {
 
     // MARK: Input
 
-    /// Settles what the workers have finished and makes room for `maximumRunByteCount` more bytes.
+    /// Makes room for `maximumRunByteCount` more bytes.
+    ///
+    /// Many slabs are hashed together, but only one is settled for each that has been filled. A
+    /// burst of output would fill the link's queue, and delay the acknowledgements of the input.
     package func prepare() async throws {
-        while let oldest = inFlight.first, oldest.isHashed || areWorkersSaturated {
+        if isOutputDue, inFlight.first?.isHashed == true {
+            isOutputDue = false
             try await settleOldest()
         }
+        while areWorkersSaturated { try await settleOldest() }
         try await reserveNextSlab()
         guard current.steps.count >= Self.stepLimit else { return }
         // Entries without content fill no slab, but what is noted of them fills memory.
@@ -378,6 +385,7 @@ package final class ImportPipeline {
 
     private func submitCurrent() {
         inFlight.append(current)
+        isOutputDue = true
         current.submit(to: workers, encoder: leafEncoder, function: options.hashFunction)
     }
 

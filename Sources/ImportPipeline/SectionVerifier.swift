@@ -26,6 +26,8 @@ package final class SectionVerifier {
     /// `nil` until `prepare` has acquired the unit.
     private var ticket: HashTicket?
     private var pending: [Pending] = []
+    /// Whether a batch has been submitted since the last one was taken.
+    private var isBatchDue = false
     package private(set) var takenBatchCount = 0
 
     package init(workers: WorkerPool, slabs: SlabPool) {
@@ -35,11 +37,13 @@ package final class SectionVerifier {
 
     package var pendingBatchCount: Int { pending.count }
 
-    /// - Returns: `false` if the oldest batch is verified, or must be awaited before more is appended.
+    /// Like `ImportPipeline.prepare`, it releases one verified batch for each new one.
+    ///
+    /// - Returns: `false` if the oldest batch must be taken before more is appended.
     package func prepare(for section: PooledSection) -> Bool {
         if batch.blocks.last?.memory !== section.memory { submit() }
-        guard pending.first?.sections.isDone != true else { return false }
         guard ticket == nil else { return true }
+        if isBatchDue, pending.first?.sections.isDone == true { return false }
         let isSaturated = share.saturatesWorkers(
             batchCount: pending.count, blockCount: pending.reduce(0) { $0 + $1.blockCount })
         guard !isSaturated, share.acquire(1) else { return false }
@@ -61,6 +65,7 @@ package final class SectionVerifier {
             guard let index = verdicts.firstIndex(of: false) else { return full.blocks }
             throw Mismatch(cid: full.blocks[index].cid, offset: full.blocks[index].offset)
         }
+        isBatchDue = true
         pending.append(Pending(ticket: ticket, sections: sections, blockCount: full.blocks.count))
     }
 
@@ -72,6 +77,7 @@ package final class SectionVerifier {
         let oldest = pending.removeFirst()
         defer { share.release(1) }
         takenBatchCount += 1
+        isBatchDue = false
         return try await oldest.ticket.wait(for: oldest.sections)
     }
 }

@@ -92,7 +92,8 @@ def the_index_has_the_nodes_of_a_last_upload_that_was_restarted(bench):
         answer = last.patch(0, body[:cut])
         expect(answer.status == 204, 'the nodes are refused: %s', answer)
         lengths = list(frame_lengths(daemon.directory / 'uploads' / f'{upload_id(last)}.journal'))
-        expect(max(lengths) < 9 * MIB, 'the daemon held the records of these frames in memory: %s', lengths)
+        # A checkpoint begins at 4 MiB of records, and includes the four slabs that are being verified.
+        expect(max(lengths) < 13 * MIB, 'the daemon held the records of these frames in memory: %s', lengths)
         daemon.kill()
         daemon.start()
         answer = last.patch(cut, body[cut:], is_last=True)
