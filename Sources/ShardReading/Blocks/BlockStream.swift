@@ -151,6 +151,8 @@ package final class BlockStream {
         let now = ContinuousClock.now
         arrival = (now, now - start, batch.memory.byteCount)
         current = HeldBatch(blocks, memory: batch.memory)
+        // Otherwise the client would wait for it to be hashed.
+        readAhead.nextTicket?.hurry()
         return blocks.first
     }
 
@@ -179,8 +181,9 @@ package final class BlockStream {
             if planned.isEmpty { return }
             if unstartedByteCount > ReadWindow.usualBatchByteCount { readAhead.claimShare() }
             let allowance = min(window.byteCount, budget.shareByteCount)
-            let size = ReadWindow.batchByteCount(
-                allowance: allowance, stripeWidth: try await nextStripeWidth())
+            let size = window.batchByteCount(
+                allowance: allowance, stripeWidth: try await nextStripeWidth(),
+                downloadCount: budget.downloadCount)
             guard readAhead.count > 0 else {
                 guard try await startFirstBatch(reaching: size) else { return }
                 continue

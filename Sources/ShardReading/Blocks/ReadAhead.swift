@@ -39,6 +39,7 @@ final class ReadAhead: Sendable {
 
     var hasShare: Bool { state.withLock { $0.share != nil } }
     var count: Int { state.withLock { $0.batches.count } }
+    var nextTicket: HashTicket? { state.withLock { $0.batches.first?.ticket } }
     var byteCount: Int { state.withLock { $0.batches.reduce(0) { $0 + $1.memory.byteCount } } }
 
     /// Makes the stream count as a download until it stalls or ends.

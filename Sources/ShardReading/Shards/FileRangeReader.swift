@@ -46,7 +46,7 @@ struct FileRangeReader: Sendable {
                 return try await request(extents, from: members[peer])
             }
             let byteCount = extents.reduce(0) { $0 + $1.range.count }
-            return try await latencies.measure(peer, byteCount: byteCount) {
+            return try await latencies.measure(peer, on: environment.peer, byteCount: byteCount) {
                 try await readLocally(extents, on: peer)
             }
         }
@@ -155,7 +155,9 @@ struct FileRangeReader: Sendable {
         guard let member, let network = environment.network else { return unreachable }
         do {
             let limit = extents.reduce(0) { $0 + 1 + $1.range.count }
-            var response = try await latencies.measure(member.peer, byteCount: limit) {
+            var response = try await latencies.measure(
+                member.peer, on: member.owner, byteCount: limit
+            ) {
                 try await network.read(
                     PeerReadRequest.ranges(extents, disk: member.diskID).encoded, limit: limit,
                     from: member)
