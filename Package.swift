@@ -284,7 +284,7 @@ let package = Package(
                 "AsyncSupport", "Chunker", "DatasetEditing", "EditService", "ImportPipeline",
                 "Importer", "IngestAPI", "IngestServer", "Multiformats", "PathAttributes",
                 "PeerRuntime", "PeerTransport", "Pinset", "PosixIO", "S3Protocol", "ShardPlanner",
-                "ShardReading", "ShardStorage", "SharedBuffers", "UploadService",
+                "ShardReading", "ShardStorage", "UploadService",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),

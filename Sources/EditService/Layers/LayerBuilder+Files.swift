@@ -3,6 +3,9 @@ import DatasetEditing
 import ImportPipeline
 import Importer
 import NIOCore
+import ShardStorage
+
+import protocol ImportPipeline.BlockSink
 
 extension LayerBuilder {
     /// Chunks and hashes one file into the layer.
@@ -16,15 +19,10 @@ extension LayerBuilder {
         startingWith aligned: [FileSource] = [],
         content: ((ByteBuffer) async throws -> Void) async throws -> Void
     ) async throws -> TreeEntry {
-        var options = options
-        options.wrap = false
         let chunkByteCount = if case .size(let count) = options.chunker.kind { count } else { 0 }
-        let pipeline = try ImportPipeline(
-            options: options, sink: self, scratch: peer.storage.scratch,
-            workers: peer.storage.hashers, slabs: slabs)
-        do {
-            try await pipeline.replay(
-                .beginFile(ImportPath(components: [Array("file".utf8)]), metadata))
+        return try await ImportPipeline.importFile(
+            into: self, options: options, metadata: metadata, storage: peer.storage, slabs: slabs
+        ) { pipeline in
             for source in aligned {
                 let leaves = try await source.leaves(chunkByteCount: chunkByteCount)
                 try await take(leaves.map(\.cid), from: source.content, copyingShardsUpTo: 0)
@@ -32,20 +30,42 @@ extension LayerBuilder {
                     try await pipeline.replay(.leaf(leaf.cid, chunkByteCount: leaf.byteCount))
                 }
             }
-            try await content { piece in
-                var rest = piece
-                while let run = rest.readSlice(
-                    length: max(1, min(rest.readableBytes, ImportPipeline.maximumRunByteCount)))
-                {
-                    try await pipeline.prepare()
-                    try run.withUnsafeReadableBytes { try pipeline.append($0) }
-                }
-            }
+            try await content { try await pipeline.append(piece: $0) }
+        }
+    }
+}
+
+extension ImportPipeline {
+    /// Chunks and hashes the one file whose content `fill` hands in.
+    package static func importFile(
+        into sink: any BlockSink, options: ImportOptions, metadata: EntryMetadata = .none,
+        storage: LocalStorage, slabs: SlabPool, fill: (ImportPipeline) async throws -> Void
+    ) async throws -> TreeEntry {
+        var options = options
+        options.wrap = false
+        let pipeline = try ImportPipeline(
+            options: options, sink: sink, scratch: storage.scratch, workers: storage.hashers,
+            slabs: slabs)
+        do {
+            try await pipeline.replay(
+                .beginFile(ImportPath(components: [Array("file".utf8)]), metadata))
+            try await fill(pipeline)
             try pipeline.endFile()
             return TreeEntry(try await pipeline.finish())
         } catch {
             await pipeline.abandon()
             throw error
+        }
+    }
+
+    /// Adds any number of bytes to the open file.
+    package func append(piece: ByteBuffer) async throws {
+        var rest = piece
+        while let run = rest.readSlice(
+            length: max(1, min(rest.readableBytes, Self.maximumRunByteCount)))
+        {
+            try await prepare()
+            try run.withUnsafeReadableBytes { try append($0) }
         }
     }
 }

@@ -12,6 +12,8 @@ import ShardPlanner
 import ShardReading
 import UploadService
 
+import protocol ImportPipeline.BlockSink
+
 /// Turns content into a file with a dataset's CID options, and writes it to a draft.
 ///
 /// Nothing is stored if the content or the plan of the write throws. `DraftBatch` lists the further
@@ -145,12 +147,14 @@ struct FileImporter: Sendable {
                     file.cid, from: held, copyingShardsUpTo: Payload.memoryByteLimit)
             } else {
                 let sources = files.map { FileSource(file: $0, content: held) }
-                file = try await runPipeline(into: layer, startingWith: sources.prefix(aligned)) {
-                    sink in
+                file = try await layer.importFile(
+                    options: destination.importOptions(), slabs: store.services.slabs,
+                    startingWith: Array(sources.prefix(aligned))
+                ) { sink in
                     for source in sources.dropFirst(aligned) {
                         try await source.read(0..<source.byteCount, into: sink)
                     }
-                }.file
+                }
             }
             try await write(changes(file), of: file, from: layer)
             return file
@@ -216,16 +220,18 @@ struct FileImporter: Sendable {
         return try await store.services.slots.take(owner: owner) { .now < deadline }
     }
 
+    /// - Parameter whenReceived: Is called after `content`, before the last blocks are hashed.
     func runPipeline<Summary>(
-        into layer: LayerBuilder, startingWith aligned: ArraySlice<FileSource> = [],
-        _ content: (Sink) async throws -> Summary
+        into sink: any BlockSink, _ content: (Sink) async throws -> Summary,
+        whenReceived: () -> Void = {}
     ) async throws -> (file: TreeEntry, summary: Summary) {
         var summary: Summary?
-        let file = try await layer.importFile(
-            options: destination.importOptions(), slabs: store.services.slabs,
-            startingWith: Array(aligned)
-        ) { sink in
-            summary = try await withoutActuallyEscaping(sink) { try await content($0) }
+        let file = try await ImportPipeline.importFile(
+            into: sink, options: destination.importOptions(), storage: store.maker.peer.storage,
+            slabs: store.services.slabs
+        ) { pipeline in
+            summary = try await content { try await pipeline.append(piece: $0) }
+            whenReceived()
         }
         guard let summary else { preconditionFailure("the content has been read") }
         return (file, summary)
