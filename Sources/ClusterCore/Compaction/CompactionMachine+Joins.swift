@@ -11,6 +11,8 @@ extension CompactionMachine {
     static let roundShardLimit = 8192
     /// With fewer shards, their records take too little memory to be worth rewriting larger ones.
     static let crowdedShardCount = 250_000
+    /// The usual size of an S3 part, which should not be written twice.
+    private static let uncrowdedJoinByteCount = 8 << 20
 
     /// The small shards that a round joins besides rewriting the sparse ones.
     func smallShards(of round: Round, in state: PinsetState) -> Set<CID> {
@@ -71,7 +73,7 @@ extension CompactionMachine {
     /// Shards below this size are joined, if the cluster has that many.
     func joinedByteCount(ofSmall byteCount: Int, shardCount: Int) -> Int {
         shardCount < Self.crowdedShardCount
-            ? min(byteCount, ShardPacker.defaultLimitByteCount / joinCount) : byteCount
+            ? min(byteCount, Self.uncrowdedJoinByteCount) : byteCount
     }
 
     /// The highest size tier that has enough small shards, and all tiers below it, in their order.

@@ -83,11 +83,11 @@ import Testing
         }
     }
 
-    @Test func batchesOfPartsAreJoinedOnlyInAClusterOfManyShards() throws {
+    @Test func partsOfTheUsualSizeAreJoinedOnlyInAClusterOfManyShards() throws {
         let machine = CompactionMachine(
             coordinator: try PeerID(publicKey: [UInt8](repeating: 1, count: 32)))
         let few = machine.joinedByteCount(ofSmall: 128 << 20, shardCount: 249_999)
-        #expect((8 << 20) < few && few < (16 << 20))
+        #expect(few == 8 << 20)
         #expect(machine.joinedByteCount(ofSmall: 128 << 20, shardCount: 250_000) == 128 << 20)
         #expect(machine.joinedByteCount(ofSmall: 2000, shardCount: 1) == 2000)
     }
