@@ -6,7 +6,9 @@ NEWEST_VERSION = 11
 OLDEST_SERVED_VERSION = 9
 # The highest cluster version of each release.
 RELEASES = {
-    '0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4, '0.5.0': 5, '0.6.0': 6, '0.7.0': 7, '0.8.0': 8, '0.9.0': 9}
+    '0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4, '0.5.0': 5, '0.6.0': 6, '0.7.0': 7, '0.8.0': 8, '0.9.0': 9,
+    '0.10.0': 10}
+LATEST_RELEASE = [*RELEASES][-1]
 
 
 def active_version(daemon):

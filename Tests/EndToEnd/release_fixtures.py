@@ -29,7 +29,7 @@ from cluster_version import RELEASES, active_version, expect_newest_version
 from daemon import eventually, expect
 from forms import Entry, Form, add, random_bytes
 from release_features import LIFETIME
-from releases import shared_datasets, single_replicas, streamed_adds, uneven_zones
+from releases import automatic_datasets, erasure_codes, shared_datasets, single_replicas, streamed_adds, uneven_zones
 from s3_clients import listening
 from workers import is_idle
 
@@ -108,7 +108,7 @@ def populate(daemons):
         uploads[kind] = {'path': upload.path, 'offset': upload.head()[0]}
     return {
         'roots': roots, 'uploads': uploads, 'tokens': {name: token['token'] for name, token in tokens.items()},
-        'listings': {path: first.api.get_lines(path) for path in LISTINGS}}
+        'cluster_version': active_version(first), 'listings': {path: first.api.get_lines(path) for path in LISTINGS}}
 
 
 def populate_completely(bench, daemons, cluster_version):
@@ -128,6 +128,9 @@ def populate_completely(bench, daemons, cluster_version):
     if cluster_version >= 9:
         manifest['shared'] = shared_datasets.populate(bench, daemons)
         paths += shared_datasets.LISTINGS
+    if cluster_version >= 10:
+        manifest['automatic'] = automatic_datasets.populate(bench, daemons)
+        paths += automatic_datasets.LISTINGS
     add_datasets(bench, daemons, manifest)
     manifest['listings'] = {path: daemons[0].api.get_lines(path) for path in paths}
     return manifest
@@ -178,10 +181,11 @@ def await_protection(daemon):
 def expect_listings(daemon, manifest):
     """Every field that the release reported must have the same value. New fields are allowed.
 
-    From cluster version 10, a single replica is raised if there are several disks.
+    The activation of cluster version 10 raises a single replica if there are several disks.
     """
-    listings = manifest['listings']
-    if active_version(daemon) >= 10 and len(daemon.api.get_lines('/disks')) > 1:
+    # The manifests of releases up to 0.9.0 name no cluster version.
+    listings, predates_version_10 = manifest['listings'], 'cluster_version' not in manifest
+    if predates_version_10 and active_version(daemon) >= 10 and len(daemon.api.get_lines('/disks')) > 1:
         await_protection(daemon)
         listings = without_single_placements(listings)
     for path, saved in listings.items():
@@ -189,7 +193,7 @@ def expect_listings(daemon, manifest):
         expect(saved and len(found) == len(saved), '%s lists %d items, expected %d', path, len(found), len(saved))
         for old, new in zip(saved, found, strict=True):
             changed = {key: new.get(key) for key in old if differs(old[key], new.get(key))}
-            if path == '/drafts' and new['name'] != 's3' and not new['default']:
+            if predates_version_10 and path == '/drafts' and new['name'] != 's3' and not new['default']:
                 # Up to release 0.9.0, a dataset's only draft was its default one.
                 changed.pop('default', None)
             if old.get('type') in ('meta-pin', 'clusterdag-pin'):
@@ -214,6 +218,8 @@ def expect_usable(bench, daemons, manifest):
         release_peers.commit_job_draft(bench, daemon)
     if saved := manifest.get('shared'):
         shared_datasets.expect_complete(daemon, saved)
+    if saved := manifest.get('automatic'):
+        automatic_datasets.expect_complete(daemon, saved)
     if saved := manifest.get('datasets'):
         for peer in daemons:
             release_datasets.expect_contents(peer, saved)
@@ -249,7 +255,7 @@ def pack(directory, manifest, path):
         return None if member.name.endswith(('etcd/log', '.tmp')) else member
 
     (directory / 'manifest.json').write_text(json.dumps(manifest, indent=1))
-    with tarfile.open(path, 'w:xz') as archive:
+    with tarfile.open(path, 'w:xz', preset=9) as archive:
         archive.add(directory, '.', filter=portable)
 
 
@@ -306,7 +312,10 @@ def generate(bench, version):
 
 def generate_defaults(bench, version):
     cluster = single_replicas.make_cluster(bench, '--peer-listen', '127.0.10.1:0')
-    manifest = single_replicas.populate(cluster, RELEASES[version])
+    store = erasure_codes.store if RELEASES[version] >= 10 else single_replicas.store
+    manifest = single_replicas.populate(cluster, RELEASES[version], store)
+    reports = [json.loads(release_servers.run_ingestd(peer, 'state', 'check')) for peer in cluster.peers]
+    manifest['states'] = [{key: report[key] for key in ('applied_index', 'digest')} for report in reports]
     pack(cluster.directory, manifest, FOLDER / f'{version}-defaults.tar.xz')
 
 

@@ -81,11 +81,13 @@ def save_copies_of_the_state(daemon):
 
 
 def run_ingestd(daemon, *words):
+    """Returns the standard output."""
     variables = {name: value for name, value in daemon.environment.items() if name.startswith('INGESTD_API_')}
     done = subprocess.run(
         [daemon.program, *words, '--data', daemon.directory], capture_output=True, text=True,
         env=os.environ | (variables if daemon.tls else {}))
     expect(done.returncode == 0, '%s exited with %d: %s', words[0], done.returncode, done.stdout + done.stderr)
+    return done.stdout
 
 
 def expect_complete(bench, daemon, saved):

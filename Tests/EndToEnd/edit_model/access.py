@@ -27,8 +27,7 @@ class Team:
 
 
 class Access:
-    def __init__(self, sequence, has_unique_names):
-        self._has_unique_names = has_unique_names
+    def __init__(self, sequence):
         self._comparison, self._service = sequence.comparison, sequence.comparison.service
         self._inputs, self._random = sequence.inputs, sequence.inputs.random
         self._teams, self._revoked = [], []
@@ -61,8 +60,7 @@ class Access:
         if not (teams := [team for team in self._teams if team.reference]):
             return None
         team, endpoint = self._random.choice(teams), self._service.endpoint()
-        attempts = [(with_token(endpoint, team.token), team.reference, 403)]
-        attempts += [(endpoint.api, team.name, 409)] * self._has_unique_names
+        attempts = [(with_token(endpoint, team.token), team.reference, 403), (endpoint.api, team.name, 409)]
         for api, name, status in attempts:
             response = api.request('PUT', f'/add/{name}/mistake', body=b'a mistake')
             expect(response.status == status, 'a write to %s of another owner: %s', name, response)

@@ -48,7 +48,7 @@ class Lifetime:
             bench, installation, installation.endpoints, CompressibleInputs(generator, [*REDUNDANCIES, WIDE_CODE]),
             Disks(lambda: [disk.path for disk in installation.disks]))
         advice, runbooks = Advice(bench, installation), Runbooks(bench, installation)
-        access = Access(sequence, installation.has_unique_names)
+        access = Access(sequence)
         hardware = Hardware(sequence, installation, advice)
         self._judges = judges = Judges(sequence, installation, hardware, access)
         self._maintenance = Maintenance(sequence, installation, runbooks, hardware, judges)
@@ -68,11 +68,9 @@ class Lifetime:
 
     def upgrade(self):
         """Ages the release, and upgrades it."""
-        self.sequence.comparison.service.orders_writes = False
         for step in self._random.choices([*self._ordinary], [*self._ordinary.values()], k=RELEASE_STEP_COUNT):
             self.sequence.perform(step)
         self.sequence.perform(self._healed(self._maintenance.upgrade))
-        self.sequence.comparison.begin_ordering()
 
     def take_named_steps(self, names):
         steps = {step.__name__: step for step in self._weights}

@@ -138,13 +138,6 @@ class Comparison:
 
     # The order of writes
 
-    def begin_ordering(self):
-        """After an upgrade. The drafts of the previous release have recorded no basis."""
-        self.service.orders_writes = True
-        for dataset in self.datasets:
-            for changes in dataset.drafts.values():
-                changes[:] = [dataclasses.replace(change, basis=None) for change in changes]
-
     def make_way(self, dataset, paths):
         """Commits the objects that may hide a new version at these paths. Returns whether there were any."""
         if not dataset.may_hide(paths):
@@ -158,7 +151,7 @@ class Comparison:
         parameters = {'name': dataset.name, 'draft': draft}
         if draft != 's3':
             self.make_way(dataset, [change.path for change in dataset.drafts[draft]])
-        if not (self.service.orders_writes and dataset.may_conflict(draft)):
+        if not dataset.may_conflict(draft):
             return parameters
         if dataset.conflicts(draft):
             self.expect_refusal('commit-conflict', '/drafts/commit', **parameters)

@@ -29,8 +29,6 @@ class Installation(SecureServers):
         self.share = bench.directory / 'share'
         self.share.mkdir()
         settings = SERVER_SETTINGS | sources.settings(bench, bucket.url, 's3://b/', f'file://{self.share}/')
-        # In a release they are off by default.
-        self.has_unique_names = program == bench.options.daemon
         super().__init__(bench, settings | {'INGESTD_CLUSTER_GRACE_PERIOD': grace_period}, program)
         # The endpoints of the load balancer, if clients use it.
         self.balanced = bench.resources.enter_context(Balanced(self)) if os.environ.get('LIFETIME_BALANCER') else None

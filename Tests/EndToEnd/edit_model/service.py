@@ -37,8 +37,6 @@ class Service:
         self._routing = random.Random(bench.options.seed)
         # Whether a peer is being killed. Only then may a read or a command of the client fail.
         self.is_disrupted = False
-        # False while the daemons are those of a release in which a draft wins over later writes.
-        self.orders_writes = True
 
     @contextlib.contextmanager
     def through(self, endpoints, is_disrupted=False):

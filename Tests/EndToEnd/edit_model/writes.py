@@ -98,7 +98,7 @@ class Writes:
 
     def _edit(self, verb, dataset, draft, changes, **parameters):
         parameters |= {'draft': draft} if draft else {}
-        if not draft and dataset.hides(changes) and self._service.orders_writes:
+        if not draft and dataset.hides(changes):
             self._comparison.expect_refusal('uncommitted-objects', '/edits/' + verb, name=dataset.name, **parameters)
         # The commit can change the source, so the operation is chosen again.
         if not draft and self._comparison.make_way(dataset, [change.path for change in changes]):

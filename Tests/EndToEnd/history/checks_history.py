@@ -20,7 +20,7 @@ WRITER_COUNT = 12
 
 def expect_one_writer_creates_a_file(site, name, draft=''):
     """All writers pass the check before the body, so the one at the commit decides."""
-    nodes = site.api_nodes
+    nodes = site.nodes
     first, headers = nodes[0].daemon.api, [('If-None-Match', '*'), ('Transfer-Encoding', 'chunked')]
     with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(WRITER_COUNT) as pool:
         writers = [
@@ -41,7 +41,7 @@ def expect_one_writer_creates_a_file(site, name, draft=''):
 
 
 def run_history(bench, site):
-    first = site.api_nodes[0]
+    first = site.nodes[0]
     expect(first.direct_s3.request('PUT', '/objects').status == 200, 'cannot create the bucket')
     put(first.daemon.api, {'seed': b'seed'}, name='job', target='/')
     expect(add(first.daemon.api, [Entry('seed', b'seed')], name=VERSIONS).root, 'cannot add the first version')

@@ -1,6 +1,5 @@
 """The installations of the history test. Every connection to a daemon passes through a `Link`."""
 import contextlib
-import itertools
 
 from cluster_version import NEWEST_VERSION, expect_newest_version
 from disks.servers import Server, Servers
@@ -35,11 +34,9 @@ class Node:
 class Site:
     """`routes`: the ways in which clients connect, each as the API ports that they are given and an S3 port."""
 
-    def __init__(self, nodes, cluster=None, released=()):
-        """`released`: nodes that run a release. Those can ignore the condition of a PUT, so they serve only S3."""
+    def __init__(self, nodes, cluster=None):
         self.nodes, self.cluster = nodes, cluster
-        self.api_nodes = [node for node in nodes if node not in released]
-        self.routes = [([api.api.port], node.s3.port) for api, node in zip(itertools.cycle(self.api_nodes), nodes)]
+        self.routes = [([node.api.port], node.s3.port) for node in nodes]
 
 
 @contextlib.contextmanager
@@ -58,8 +55,7 @@ def three_peers(bench, has_released_peer=False):
     released = [bench.random.choice(nodes)] if has_released_peer else []
     if released:
         mix_with_release(cluster, [node.daemon for node in released])
-    site = Site(nodes, cluster, released)
-    nodes = site.api_nodes
+    site = Site(nodes, cluster)
     with cluster, balancer(bench, [(node.api.port, node.s3.port) for node in nodes]) as (api, s3):
         cluster.expect_voters(3)
         for peer in cluster.peers:

@@ -259,7 +259,7 @@ def a_kill_while_the_first_start_begins_the_log_loses_nothing(bench):
 
 @mark('ci')
 def released_standalone_directories_are_converted_with_their_open_uploads(bench):
-    for make, release in (standalone_fixture, '0.1.0'), (server_fixture, '0.9.0'):
+    for make, release in (standalone_fixture, '0.1.0'), (server_fixture, '0.9.0'), (server_fixture, '0.10.0'):
         bench.note = release
         old, manifest = make(bench, release)
         daemon = Released(old.program, old.directory, old.arguments, old.environment, old.headers, old.tls)

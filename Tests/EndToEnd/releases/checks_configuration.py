@@ -5,6 +5,7 @@ import tarfile
 
 from catalog import mark
 from cluster import VotingCluster
+from cluster_version import RELEASES
 from daemon import eventually, expect
 from release_fixtures import FOLDER
 from releases.checks_release import released_daemon, switch
@@ -38,7 +39,7 @@ def differences(peer):
 
 @mark('ci')
 def the_configuration_of_every_release_gets_the_new_defaults(bench):
-    files = dict(generated_files())
+    files = {release: content for release, content in generated_files() if RELEASES[release] < 10}
     expect({'0.1.0', '0.9.0'} <= files.keys(), 'there are files of %s only', list(files))
     for release, original in files.items():
         path = bench.directory / f'{release}.yaml'
@@ -59,20 +60,29 @@ def the_configuration_of_every_release_gets_the_new_defaults(bench):
 
 
 @mark('ci')
+def a_configuration_with_commented_defaults_is_not_rewritten(bench):
+    original, path = dict(generated_files())['0.10.0'], bench.directory / 'ingestd.yaml'
+    path.write_bytes(original)
+    settings, warnings = check_config(bench.options.daemon, path)
+    expect(NEW_DEFAULTS.items() <= settings.items() and not warnings, 'the file gives %s: %s', settings, warnings)
+    with bench.daemon('--config', str(path)):
+        expect(path.read_bytes() == original, 'the daemon has rewritten the file')
+
+
+@mark('ci')
 def an_upgraded_configuration_causes_no_disagreement_and_allows_a_downgrade(bench):
     cluster = VotingCluster(bench, peers=2)
     first, second = cluster.peers
-    for peer, value in (first, 'false'), (second, 'true'):
+    for peer in cluster.peers:
         peer.program = released_daemon()
-        peer.environment['INGESTD_CLUSTER_UNIQUE_NAMES'] = value
     with cluster:
         switch(first, bench.options.daemon, hold_back=True)
         cluster.start()
-        expect('\n  #copies: 1\n' in (first.directory / 'ingestd.yaml').read_text(), 'the file is not rewritten')
         notes = differences(first) + differences(second)
         expect(not notes, 'a mixed cluster has the notes %s', notes)
 
         switch(second, bench.options.daemon, hold_back=True)
+        second.environment['INGESTD_CLUSTER_UNIQUE_NAMES'] = 'false'
         cluster.start()
         eventually(
             lambda: [note.split()[0] for note in differences(first)] == ['cluster.unique-names'],
@@ -85,5 +95,6 @@ def an_upgraded_configuration_causes_no_disagreement_and_allows_a_downgrade(benc
 
 CHECKS = [
     the_configuration_of_every_release_gets_the_new_defaults,
+    a_configuration_with_commented_defaults_is_not_rewritten,
     an_upgraded_configuration_causes_no_disagreement_and_allows_a_downgrade,
 ]

@@ -19,7 +19,8 @@ from datasets.checks_edits import put
 from durability.checks_restore import run
 from client import Client
 from cluster import Cluster, VotingCluster, copies, dataset, entries, expect_in_time
-from cluster_version import OLDEST_SERVED_VERSION, RELEASES, active_version, expect_newest_version
+from cluster_version import (
+    LATEST_RELEASE, NEWEST_VERSION, OLDEST_SERVED_VERSION, RELEASES, active_version, expect_newest_version)
 from daemon import InputMissing, eventually, expect, is_index
 from forms import add
 from release_fixtures import (
@@ -266,6 +267,11 @@ def a_released_cluster_keeps_its_temporary_drafts_and_read_only_patterns(bench):
     open_cluster_with_disks(bench, '0.9.0')
 
 
+@mark('ci')
+def a_released_cluster_keeps_its_automatic_policies_and_its_feed(bench):
+    open_cluster_with_disks(bench, '0.10.0')
+
+
 def expect_upload_waits(cluster, manifest):
     """Starts only the first peer, so that the upload's coordinator stays down."""
     try:
@@ -326,17 +332,20 @@ def expect_disks_up(daemon, count):
     eventually(lambda: [disk['state'] for disk in daemon.api.get_lines('/disks')] == ['up'] * count, 'a disk is not up')
 
 
-def released_daemon():
-    cached = packages.CACHE / 'releases' / [*RELEASES][-1]
-    if not (directory := os.environ.get('INGEST_RELEASED_BIN') or cached.is_dir() and cached):
-        raise InputMissing('no released programs; run Scripts/build-released, or set INGEST_RELEASED_BIN')
-    return str(pathlib.Path(directory) / 'ingestd')
+def released_daemon(release=LATEST_RELEASE):
+    """The path of a release's daemon. INGEST_RELEASED_BIN applies to the latest one."""
+    override = os.environ.get('INGEST_RELEASED_BIN') if release == LATEST_RELEASE else None
+    directory = pathlib.Path(override or packages.CACHE / 'releases' / release)
+    if not override and not directory.is_dir():
+        raise InputMissing(f'no programs of release {release}; run Scripts/build-released {release}')
+    return str(directory / 'ingestd')
 
 
 def released_version():
-    """The highest cluster version of the released daemon. Only the previous release can run beside this one."""
+    """The highest cluster version of the released daemon. It equals the newest one until a further one is added."""
     release = subprocess.check_output([released_daemon(), '--version'], text=True).split()[-1]
-    expect(RELEASES.get(release) == OLDEST_SERVED_VERSION, 'INGEST_RELEASED_BIN has release %s', release)
+    expect(release == LATEST_RELEASE, 'INGEST_RELEASED_BIN has release %s, expected %s', release, LATEST_RELEASE)
+    expect(RELEASES[release] >= OLDEST_SERVED_VERSION, 'this build cannot run beside release %s', release)
     return RELEASES[release]
 
 
@@ -366,8 +375,13 @@ def switch(daemon, program, hold_back=False):
         daemon.environment[HOLD_BACK] = str(released_version())
 
 
-def expect_release_refuses(daemon):
+def expect_late_downgrade(daemon, manifest):
+    """After an upgrade, the release must serve the state unless it has a newer cluster version. Stops the daemon."""
     switch(daemon, released_daemon())
+    if released_version() == NEWEST_VERSION:
+        daemon.start().expect_reads(f'{manifest["roots"]["named"]}/file-1', files_of('named')['file-1'])
+        daemon.stop()
+        return
     shards = daemon.names('shards')
     daemon.spawn()
     expect(daemon.wait() != 0, 'the release accepted the state of a newer cluster version')
@@ -393,7 +407,7 @@ def a_held_back_standalone_peer_can_be_downgraded(bench):
     run(daemon, 'rebuild')
     daemon.program = str(bench.options.daemon)
     expect_upgraded([daemon.start()], manifest)
-    expect_release_refuses(daemon)
+    expect_late_downgrade(daemon, manifest)
 
 
 def edit_through_each(peers, stage):
@@ -448,7 +462,7 @@ def a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer(bench):
         restart(second, current)
         restart(third, current)
         expect_upgraded(cluster.peers, manifest)
-        expect_release_refuses(third)
+        expect_late_downgrade(third, manifest)
         third.program = str(current)
         third.start()
         cluster.expect_up()
@@ -518,5 +532,6 @@ CHECKS = [
     a_released_cluster_continues_its_rotation_and_its_waiting_upload, a_released_cluster_continues_its_streamed_add,
     a_released_cluster_continues_an_add_that_released_a_shard,
     a_released_cluster_keeps_its_temporary_drafts_and_read_only_patterns,
+    a_released_cluster_keeps_its_automatic_policies_and_its_feed,
     a_held_back_standalone_peer_can_be_downgraded, a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer,
     the_released_client_adds_lists_gets_prunes_and_mirrors, a_mirror_follows_a_rollback_from_and_to_the_release]

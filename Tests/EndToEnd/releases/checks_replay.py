@@ -82,7 +82,8 @@ def an_older_state_is_not_served_until_no_older_daemon_is_live(bench):
     cluster = unapplied_logs.make_cluster(bench, 5)
     manifest = unpack(unapplied_logs.name_of(5), cluster.directory)
     for peer in cluster.peers:
-        peer.program = released_daemon()
+        # No later release serves cluster version 5.
+        peer.program = released_daemon('0.9.0')
         peer.environment[HOLD_BACK] = '5'
     with cluster:
         first, *others = cluster.peers

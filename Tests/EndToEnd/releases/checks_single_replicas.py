@@ -4,7 +4,7 @@ import re
 
 from catalog import mark
 from client import DONE, PARTIAL, Client
-from cluster import MIB, VotingCluster, expect_in_time
+from cluster import MIB, expect_in_time
 from cluster_version import RELEASES, active_version, expect_newest_version
 from daemon import expect
 from datasets.checks_edits import put
@@ -12,7 +12,7 @@ from forms import random_bytes
 from protection.tolerances import Tolerance
 from release_fixtures import unpack
 from releases import single_replicas
-from releases.checks_release import HOLD_BACK, released_daemon, released_version, switch
+from releases.checks_release import HOLD_BACK
 from releases.single_replicas import RELEASE, expect_commit, expect_disks_up, expect_reads, holdings_of
 from trees import read_tree
 
@@ -55,24 +55,6 @@ def released_single_replicas_come_to_survive_a_server(bench):
             del peer.environment[HOLD_BACK]
             cluster.start()
         expect_server_may_fail(bench, cluster, roots, Tolerance(disks=2, servers=1, zones=0))
-
-
-@mark('full')
-def a_released_cluster_with_single_replicas_is_upgraded_and_survives_a_server(bench):
-    cluster = VotingCluster(bench)
-    for peer in cluster.peers:
-        peer.program = released_daemon()
-    with cluster:
-        cluster.expect_voters(3)
-        expect_newest_version(cluster.peers[0], released_version())
-        roots = single_replicas.store(cluster.peers[0])
-        for number, peer in enumerate(cluster.peers):
-            put(cluster.peers[0].api, {'file': random_bytes(number, 100_000)}, name=f'mixed-{number}', target='/')
-            expect_single_replicas(cluster)
-            switch(peer, bench.options.daemon)
-            cluster.start()
-            expect_reads(peer, roots)
-        expect_server_may_fail(bench, cluster, roots, ONE_SERVER)
 
 
 def find_larger_disks(daemon, byte_count):
@@ -118,6 +100,5 @@ def an_upgraded_cluster_that_lacks_space_accepts_writes_and_says_so(bench):
 
 CHECKS = [
     released_single_replicas_come_to_survive_a_server,
-    a_released_cluster_with_single_replicas_is_upgraded_and_survives_a_server,
     an_upgraded_cluster_that_lacks_space_accepts_writes_and_says_so,
 ]

@@ -75,8 +75,8 @@ def expect_commit(daemon):
     expect(tree_of(daemon, 'data') == FIRST | SECOND | DRAFTED, 'the commit of the draft has other files')
 
 
-def populate(cluster, cluster_version):
-    """Returns the manifest."""
+def populate(cluster, cluster_version, store=store):
+    """Returns the manifest. `store` adds the data through a daemon, and returns its roots."""
     for peer in cluster.peers:
         disks = [f'--disk={disk}' for disk in release_servers.disks_of(peer)]
         release_servers.run_ingestd(peer, 'init', '--cluster', '--secret-file', cluster.secret_file, *disks)
