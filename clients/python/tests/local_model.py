@@ -131,7 +131,9 @@ class LocalModel:
             raise OSError(errno.ELOOP, 'a cycle', path)
         if not os.path.isdir(real):
             return [path]
-        return sorted(name for child in self.ls(path) for name in self.find(child, (*ancestors, real)))
+        return sorted(
+            name for child in self.ls(path)
+            for name in (self.find(child, (*ancestors, real)) if self._is_readable(child) else [child]))
 
     def glob(self, directory):
         """The matches of `directory/*`."""

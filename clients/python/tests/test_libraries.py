@@ -57,7 +57,7 @@ def test_a_table_includes_its_links(team, name):
     team('PUT', f'/add/{name}/?format=tar', tar_of({'blob': part, 't/0.parquet': part, 't/1.parquet': Link('../blob')}))
     assert len(pandas.read_parquet(f'ingestd://{name}/t')) == 2 * len(FRAME)
     team('PUT', f'/add/{name}/?format=tar', tar_of({'t/2.parquet': Link('/elsewhere')}))
-    with pytest.raises(OSError, match='elsewhere'):
+    with pytest.raises(OSError, match='2.parquet'):
         pandas.read_parquet(f'ingestd://{name}/t')
 
 

@@ -61,11 +61,22 @@ def test_reads_follow_links_within_the_dataset(fs, name, store, tmp_path):
     assert fs.cat(f'{name}/t', recursive=True) == {f'{name}/t/a': b'one', f'{name}/t/d/1': b'one'}
     assert fs.info(f'{name}/t/a')['islink'] and not fs.exists(f'{name}/t/d/missing')
     assert fs.glob(f'{name}/t*/*/1') == [f'{name}/t/d/1'] and fs.lexists(f'{name}/out')
-    for call, path in (fs.cat, 'out/passwd'), (fs.exists, 'x'), (fs.find, ''), (fs.glob, '*/1'), (fs.rm, 't/d/1'):
+    for call, path in (fs.cat, 'out/passwd'), (fs.exists, 'x'), (fs.find, 'out'), (fs.rm, 't/d/1'):
         with pytest.raises(LinkError):
             call(f'{name}/{path}')
     fs.get([f'{name}/t', f'{name}/t/a'], tmp_path, recursive=True)
     assert tree_at(tmp_path) == {'': None, 'a': b'one', 't': None, 't/a': Link('../blobs/1'), 't/d': Link('../blobs')}
+
+
+def test_listings_show_a_link_that_they_cannot_follow_as_a_file(fs, name, store):
+    store({'d/a.csv': b'1,2', '.venv/bin/python': Link('/usr/bin/python3'), 'up': Link('../x'), 'broken': Link('x')})
+    files = [f'{name}/{path}' for path in ('.venv/bin/python', 'broken', 'd/a.csv', 'up')]
+    assert fs.glob(f'{name}/**/*.csv') == fs.glob(f'{name}/*/a.csv') == [f'{name}/d/a.csv']
+    assert fs.find(name) == sorted(f'{top}/{file}' for top, _, names in fs.walk(name) for file in names) == files
+    assert fs.find(name, detail=True)[files[0]] == fs.ls(f'{name}/.venv/bin')[0]
+    assert fs.du(name) == 3
+    with pytest.raises(LinkError, match='.venv/bin/python'):
+        fs.cat(f'{name}/.venv', recursive=True)
 
 
 def test_names_that_are_not_utf8_stay_apart(fs, name, store, tmp_path):

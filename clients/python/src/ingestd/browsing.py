@@ -181,8 +181,9 @@ class BrowsingFileSystem(AsyncFileSystem):
                 return
             is_last = len(parents) + 1 == maxdepth
             for child in [] if is_last else children:
-                with handling_errors():
-                    require_readable(child)
+                if child.type != 'link':
+                    with handling_errors():
+                        require_readable(child)
             named = {child.name[len(top.name) :].lstrip('/'): child for child in children}
             directories = {name: describe(child) for name, child in named.items() if child.type == 'directory'}
             files = {name: describe(child) for name, child in named.items() if child.type != 'directory'}

@@ -1,6 +1,5 @@
 """Which entries the paths of a call select, in a dataset or on this machine, and where each of them goes."""
 
-import contextlib
 import dataclasses
 import errno
 import fnmatch
@@ -56,16 +55,19 @@ async def find(
 ) -> list[Entry]:
     """The entries below a directory, also behind links. It raises where an unreadable entry could hide some.
 
-    A link that it does not enter is followed only if `should_follow` accepts it, and may remain unreadable.
+    A link that is broken or leaves the dataset hides none, and remains a link. A link that it does not enter is
+    followed only if `should_follow` accepts it.
     """
 
     async def visit(entry: Entry) -> list[Entry]:
         remaining = None if depth is None else depth - levels_below(top, entry)
-        if remaining is not None and remaining <= 0 or not may_enter(entry.name):
-            with contextlib.suppress(LinkError):
-                return [await files.follow(entry) if should_follow(entry.name) else entry]
+        enters = (remaining is None or remaining > 0) and may_enter(entry.name)
+        try:
+            target = await files.follow(entry) if enters or should_follow(entry.name) else entry
+        except LinkError:
             return [entry]
-        target = await files.follow(entry)
+        if not enters:
+            return [target]
         require_readable(target)
         if target.type != 'directory':
             return [target]
