@@ -87,6 +87,21 @@ def test_an_open_file_keeps_its_version(fs, name):
         assert file.read() == b'content'
 
 
+@pytest.mark.parametrize('cache', [*sorted(fsspec.caching.caches.keys() - {None, 'parts'}), 'wrapper'])
+def test_an_open_file_keeps_its_version_with_every_cache(fs, name, tmp_path, cache):
+    """The cache `parts` holds only what its creator supplies."""
+    content = random.randbytes(1 << 20)
+    fs.pipe(path := f'{name}/a', content)
+    if cache == 'wrapper':
+        file = fsspec.filesystem('blockcache', fs=fs, cache_storage=str(tmp_path)).open(path, block_size=1 << 16)
+    else:
+        file = fs.open(path, block_size=1 << 16, cache_type=cache)
+    with file:
+        start = file.read(200_000)
+        fs.pipe(path, bytes(len(content)))
+        assert start + file.read() == content
+
+
 def test_long_and_sequential_reads_return_the_content(fs, name, monkeypatch):
     content = random.randbytes(7 << 20)
     fs.pipe(f'{name}/a', content)

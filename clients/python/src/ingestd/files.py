@@ -9,7 +9,7 @@ import weakref
 from types import TracebackType
 from typing import Any
 
-from fsspec.caching import ReadAheadCache
+from fsspec.caching import BaseCache, ReadAheadCache
 from fsspec.compression import compr
 from fsspec.spec import AbstractBufferedFile
 
@@ -36,6 +36,7 @@ class ReadFile(AbstractBufferedFile):
 
     DEFAULT_BLOCK_SIZE = 2 << 20
     _LARGEST_BLOCK_SIZE = 64 << 20
+    _cache: BaseCache | None = None
 
     def __init__(self, fs: BrowsingFileSystem, entry: Entry, options: dict[str, Any], position: int = 0) -> None:
         self._entry = entry
@@ -45,8 +46,20 @@ class ReadFile(AbstractBufferedFile):
         super().__init__(fs, entry.name, 'rb', **{**options, 'size': entry.size})
         self.loc = position
 
+    @property
+    def cache(self) -> BaseCache | None:
+        """fsspec sets it, and its caching file systems replace it."""
+        return self._cache
+
+    @cache.setter
+    def cache(self, cache: BaseCache | None) -> None:
+        if cache is not None:
+            # That function would bypass `_fetch_range`, and read whatever the path has at the time.
+            cache.multi_fetcher = None
+        self._cache = cache
+
     def _fetch_range(self, start: int, end: int) -> bytes:
-        cache = getattr(self, 'cache', None)
+        cache = self.cache
         if isinstance(cache, ReadAheadCache) and not self._options.get('block_size'):
             is_sequential = start == self._fetched_end
             cache.blocksize = min(4 * cache.blocksize, self._LARGEST_BLOCK_SIZE) if is_sequential else self.blocksize
