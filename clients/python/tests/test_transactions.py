@@ -9,7 +9,7 @@ import draft_calls
 import fsspec
 import pytest
 
-from ingestd import VersionConflictError, changes, journal
+from ingestd import VersionConflictError, changes, drafts, journal, uploads
 
 
 @pytest.fixture
@@ -74,6 +74,55 @@ def test_the_condition_is_checked_at_the_first_write_and_at_the_commit(fs, outsi
     with fs.transaction(if_version=0) as transaction, pytest.raises(VersionConflictError):
         fs.pipe(f'{name}/a', b'1')
     assert transaction.version is None and fs.find(name) == [f'{name}/b'] and not leftovers()
+
+
+@pytest.mark.parametrize('creates_exclusively', [False, True])
+def test_a_transaction_conflicts_with_a_change_of_its_paths(fs, outside, name, leftovers, creates_exclusively):
+    def race(transaction, changed):
+        with transaction:
+            fs.pipe(f'{name}/a', b'mine')
+            if creates_exclusively:
+                fs.pipe_file(f'{name}/new-{len(fs.versions(name))}', b'', mode='create')
+            assert fs.cat(f'{name}/a') == b'mine'
+            outside.pipe(f'{name}/{changed}', b'theirs %d' % len(fs.versions(name)))
+        return fs.cat(f'{name}/a')
+
+    fs.pipe(f'{name}/a', b'old')
+    with pytest.raises(VersionConflictError, match='overwrite=True'):
+        race(fs.transaction, 'a')
+    assert fs.cat(f'{name}/*') == {f'{name}/a': b'theirs 1'} and not leftovers()
+    assert race(fs.transaction(overwrite=True), 'a') == b'mine'
+    fs.pipe(f'{name}/a', b'old')
+    assert race(fs.transaction, 'unrelated') == b'mine'
+
+
+@pytest.fixture
+def before_commit(monkeypatch):
+    """Takes a function that then runs before each commit of a draft."""
+    commit = drafts.Draft.commit
+
+    def install(interfere):
+        async def interfere_and_commit(draft):
+            interfere()
+            return await commit(draft)
+        monkeypatch.setattr(drafts.Draft, 'commit', interfere_and_commit)
+    return install
+
+
+def test_the_last_call_to_finish_wins(fs, team, name, before_commit, monkeypatch):
+    monkeypatch.setattr(uploads, 'REQUEST_BYTES', 1000)
+    files = {f'{name}/a': b'mine', f'{name}/large': bytes(2000)}
+    before_commit(lambda: team('PUT', f'/add/{name}/a', b'theirs'))
+    fs.pipe(files)
+    assert fs.cat(f'{name}/*') == files and fs.cat(f'{name}@1/a') == b'theirs'
+
+
+def test_a_move_of_several_paths_does_not_remove_a_newer_file(fs, team, name, leftovers, before_commit):
+    fs.pipe({f'{name}/a': b'old', f'{name}/b': b'old'})
+    before_commit(lambda: team('PUT', f'/add/{name}/a', b'theirs'))
+    with pytest.raises(VersionConflictError):
+        fs.mv([f'{name}/a', f'{name}/b'], f'{name}/d/')
+    assert fs.cat(name, recursive=True) == {f'{name}/a': b'theirs', f'{name}/b': b'old'} and not leftovers()
 
 
 def test_exclusive_creation_holds_at_the_commit(fs, outside, name):

@@ -35,7 +35,7 @@ class Change:
     """Collects steps, and applies them to a transaction's draft, or else as one version."""
 
     def __init__(self, connection: Connection, transaction: Draft | None) -> None:
-        self.draft = transaction or Draft(connection)
+        self.draft = transaction or Draft(connection, overwrite=True)
         self._connection = connection
         self.is_in_transaction = transaction is not None
         self._uses_draft = self.is_in_transaction
@@ -76,6 +76,9 @@ class Change:
 
     def move(self, source: Location, target: Location) -> None:
         """Moves a file or a whole directory."""
+        if not self.is_in_transaction:
+            # The commit would remove a source that has changed since it was moved.
+            self.draft.overwrites = False
         self._edit('move', {'from': require_utf8(source.path) or '.', 'to': require_utf8(target.path) or '.'})
 
     async def copy(self, reader: Reader, source: Entry, target: Location) -> None:

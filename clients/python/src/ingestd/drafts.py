@@ -26,7 +26,9 @@ class Draft:
     has ended, and a commit whose data cannot be read.
     """
 
-    def __init__(self, connection: Connection, message: str | None = None, if_version: int | None = None) -> None:
+    def __init__(
+        self, connection: Connection, message: str | None = None, if_version: int | None = None, overwrite: bool = False
+    ) -> None:
         self.connection = connection
         self.name = f'python-{uuid.uuid4().hex}'
         self.dataset: str | None = None
@@ -40,6 +42,8 @@ class Draft:
         # The files that a transaction has yet to send.
         self.batch: Batch | None = None
         self.has_ended = False
+        # Whether the commit replaces what others have written to its paths meanwhile.
+        self.overwrites = overwrite
         # A failure that may have left a part of a call's writes in the draft.
         self.failure: BaseException | None = None
         self.running: set[object] = set()
@@ -188,8 +192,8 @@ class Draft:
         while True:
             try:
                 return await self._send_commit(min(await each(self._check_creation, self._created)))
-            except VersionConflictError:
-                if time.monotonic() > deadline:
+            except VersionConflictError as error:
+                if code_of(error) != 'version-conflict' or time.monotonic() > deadline:
                     raise
 
     async def discard(self) -> None:
@@ -289,6 +293,7 @@ class Draft:
 
     async def _send_commit(self, if_version: int | None) -> int | None:
         query = {**self.query, 'name': self.dataset, 'message': self._message, 'if-version': if_version}
+        query['overwrite'] = 'true' if self.overwrites else None
         (edit,) = (await self.connection.call_once(Request('POST', '/drafts/commit', query))).lines()
         report_warning(edit)
         self.connection.seen.names.add(edit['dataset'])

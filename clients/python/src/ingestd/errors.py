@@ -10,7 +10,7 @@ class UnavailableError(ConnectionError):
 
 
 class VersionConflictError(OSError):
-    """The dataset's newest version is not the one that `if_version` names. Nothing was stored."""
+    """Others have changed the written paths, or the newest version is not that of `if_version`. Nothing was stored."""
 
 
 class VersionNotFoundError(OSError):
@@ -56,6 +56,9 @@ def from_response(status: int, body: bytes) -> OSError:
         error = OSError(errno.EIO, f'{message}; check that api or INGEST_API has no path besides the prefix of a proxy')
     elif code == 'version-conflict':
         error = VersionConflictError(message)
+    elif code == 'commit-conflict':
+        error = VersionConflictError(message)
+        error.add_note('The draft is discarded. Repeat the writes, or use `with fs.transaction(overwrite=True):`.')
     elif code == 'type-conflict':
         # Both directions have this code.
         error = OSError(errno.EISDIR if 'needs a file' in message else errno.ENOTDIR, message)

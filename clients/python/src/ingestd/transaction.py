@@ -54,11 +54,13 @@ class Participant(Protocol):
 class Transaction(fsspec.transaction.Transaction):
     """Makes one version from all writes of a `with` or `async with` block, or none after an exception."""
 
-    def __init__(self, fs: Participant, message: str | None = None, if_version: int | None = None) -> None:
+    def __init__(
+        self, fs: Participant, message: str | None = None, if_version: int | None = None, overwrite: bool = False
+    ) -> None:
         super().__init__(fs)
         if message and len(message.encode()) > 4096:
             raise ValueError('a message has at most 4096 bytes')
-        self.draft = Draft(fs.connection, message, if_version)
+        self.draft = Draft(fs.connection, message, if_version, overwrite)
         self.draft.batch = Batch(functools.partial(uploads.store_all, self.draft))
         #: After the commit, the number of the dataset's newest version. `None` if nothing was written.
         self.version: int | None = None
@@ -66,9 +68,17 @@ class Transaction(fsspec.transaction.Transaction):
         self.clones: dict[int, Participant] = {}
         self._unstored: object = None
 
-    def __call__(self, message: str | None = None, if_version: int | None = None) -> 'Transaction':
-        """A transaction with a message. With `if_version`, it fails unless that version, or 0 for none, is newest."""
-        return Transaction(self.fs, message, if_version)
+    def __call__(
+        self, message: str | None = None, if_version: int | None = None, *, overwrite: bool = False
+    ) -> 'Transaction':
+        """A transaction with options.
+
+        Args:
+            message: The message of the version.
+            if_version: The transaction fails unless this version, or 0 for none, is the newest.
+            overwrite: Replaces what others have written to the transaction's paths meanwhile, instead of failing.
+        """
+        return Transaction(self.fs, message, if_version, overwrite)
 
     def start(self) -> None:
         """Begins the transaction, for all instances with the same account."""
