@@ -18,7 +18,8 @@ from standing import DISK_FAULTS, FAILED_REQUESTS, expects_errors
 GUIDE = 'docs/guides/python.md'
 PACKAGE = REPOSITORY / 'clients/python'
 BASIC = ('aiohttp==3.14.5', 'fsspec==2026.9.0', 'pytest==9.2.0')
-LIBRARIES = (*BASIC, 'h5py==3.16.0', 'pandas==3.1.2', 'pyarrow==27.0.0', 'xarray==2026.9.0', 'zarr==3.1.6')
+LIBRARIES = (
+    *BASIC, 'h5py==3.16.0', 'joblib==1.6.0', 'pandas==3.1.2', 'pyarrow==27.0.0', 'xarray==2026.9.0', 'zarr==3.1.6')
 ENGINES = (*LIBRARIES, 'dask==2027.1.0', 'duckdb==2.0.1', 'polars==2.2.0')
 HUGGING_FACE = (*BASIC, 'datasets==5.2.0', 'pandas==3.1.2', 'pyarrow==27.0.0')
 MODEL = (*BASIC, 'hypothesis==6.179.0')

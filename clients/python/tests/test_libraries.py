@@ -1,5 +1,8 @@
 """Nothing here imports ingestd: fsspec finds it by its entry point."""
+import contextlib
+
 import h5py
+import joblib
 import numpy
 import pandas
 import pyarrow
@@ -109,6 +112,18 @@ def test_zarr_cannot_continue_writing_after_a_failed_transaction(fs, name):
     assert not fs.exists(name)
     zarr.create_array(f'ingestd://{name}/a', shape=4, chunks=2, dtype='i4')
     assert fs.exists(f'{name}/a/zarr.json')
+
+
+def test_joblib_reuses_its_workers_for_the_transaction_of_their_argument(fs, name):
+    def write(fs, path):
+        fs.pipe(path, b'worker')
+
+    for folder in 'first', 'failed', 'last':
+        with contextlib.suppress(KeyError), fs.transaction:
+            joblib.Parallel(2)(joblib.delayed(write)(fs, f'{name}/{folder}/{number}') for number in range(2))
+            if folder == 'failed':
+                raise KeyError
+    assert fs.ls(name, detail=False) == [f'{name}/first', f'{name}/last'] and len(fs.versions(name)) == 2
 
 
 def test_h5py(fs, name, tmp_path):

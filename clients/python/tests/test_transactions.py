@@ -241,7 +241,7 @@ def test_a_process_that_starts_in_a_transaction_joins_it(fs, name, workers, fail
         assert len(fs.versions(name)) == 1 and len(fs.ls(name)) == 2
         if fails:
             raise KeyError
-    with pytest.raises(OSError, match='has ended'):
+    with pytest.raises(OSError, match='(?s)has ended.*pass fs'):
         workers.submit(write_url, f'{name}/late').result()
     assert (len(fs.versions(name)), len(fs.ls(name))) == ((1, 0) if fails else (2, 2))
 

@@ -10,7 +10,7 @@ from . import batch, uploads
 from .connection import Connection, Query, Request
 from .drafts import Draft, report_warning
 from .entries import Entry, Location
-from .errors import UnavailableError
+from .errors import UnavailableError, code_of
 from .names import basename, is_utf8, join, quote, require_utf8
 from .reading import Reader, RemoteFile
 from .sources import Memory, Symlink
@@ -158,6 +158,8 @@ class Change:
         if error and (len(self._steps) > 1 or not was_refused):
             self.draft.failure = error
         self._release(has_stored=False)
+        if error and self.draft.is_joined and code_of(error) == 'draft-not-found':
+            error.add_note('A worker stays in its first transaction. If it is reused, pass fs to it as an argument.')
         # A worker has no other way to prevent the commit.
         is_failed_worker = self.draft.is_joined and self.draft.failure
         if self._uses_draft and (self.draft.has_ended or not self.is_in_transaction or is_failed_worker):

@@ -265,7 +265,8 @@ class Draft:
         raise OSError(
             errno.ESTALE,
             'the transaction has ended, or it had written nothing when it was passed to this machine; '
-            'call makedirs in its block before the workers get the file system',
+            'pass fs as an argument to a worker that is reused, and call makedirs in the block before a worker '
+            'on another machine gets it',
         )
 
     def _close_journal(self) -> list[Record]:
