@@ -12,6 +12,10 @@ RECENT_COMMITS = 20
 ALWAYS_CHECKED = ('Durable', 'Once and not late', 'Fault tolerant', 'Corruption detected', 'Upgradable')
 # No other test would notice a regression in these counts.
 COST_CHECKS = {'large_transfers_fill_the_lanes_and_read_each_byte_once'}
+# The Python package builds on internals of fsspec, which differ between its oldest and its newest release.
+PYTHON_CHECKS = {
+    'the_python_package_passes_its_tests', 'the_python_package_is_not_silently_wrong',
+    'the_python_package_works_with_its_oldest_dependencies'}
 
 
 def guarantees():
@@ -24,7 +28,7 @@ def guarantees():
 def core(checks):
     """The default tier, and checks of the ci tier that complete the coverage of the guarantees."""
     available = catalog.select(checks, 'ci', '')
-    names = {check.name for check in available if check.tier == 'default'} | COST_CHECKS
+    names = {check.name for check in available if check.tier == 'default'} | COST_CHECKS | PYTHON_CHECKS
     for heading, listed in guarantees().items():
         candidates = sorted(listed & {check.name for check in available})
         if heading in ALWAYS_CHECKED:

@@ -17,11 +17,13 @@ from standing import DISK_FAULTS, FAILED_REQUESTS, expects_errors
 
 GUIDE = 'docs/guides/python.md'
 PACKAGE = REPOSITORY / 'clients/python'
-BASIC = ('aiohttp==3.14.5', 'fsspec==2026.9.0', 'pytest==9.2.0')
+BASIC = ('aiohttp==3.14.5', 'fsspec==2027.1.0', 'pytest==9.2.0')
 LIBRARIES = (
     *BASIC, 'h5py==3.16.0', 'joblib==1.6.0', 'pandas==3.1.2', 'pyarrow==27.0.0', 'xarray==2026.9.0', 'zarr==3.1.6')
 ENGINES = (*LIBRARIES, 'dask==2027.1.0', 'duckdb==2.0.1', 'polars==2.2.0')
-HUGGING_FACE = (*BASIC, 'datasets==5.2.0', 'pandas==3.1.2', 'pyarrow==27.0.0')
+# This release of datasets accepts no newer fsspec.
+HUGGING_FACE = (
+    'aiohttp==3.14.5', 'datasets==5.2.0', 'fsspec==2026.9.0', 'pandas==3.1.2', 'pyarrow==27.0.0', 'pytest==9.2.0')
 MODEL = (*BASIC, 'hypothesis==6.179.0')
 OLDEST = ('aiohttp==3.10.0', 'fsspec==2025.3.0', 'pytest==9.2.0')
 OWN_TESTS = ('test_reading.py', 'test_writing.py', 'test_transactions.py', 'test_batches.py', 'test_faults.py')
@@ -84,7 +86,7 @@ class Notebook:
         return output.splitlines()[-1]
 
 
-@mark('ci')
+@mark('ci', timeout=900)
 def the_python_package_passes_its_tests(bench):
     bench.note = Notebook(bench, BASIC).test(*OWN_TESTS)
 
@@ -108,7 +110,7 @@ def the_python_package_equals_a_local_directory(bench):
     bench.note = f'{count} examples: {notebook.test("test_model.py")}'
 
 
-@mark('full')
+@mark('ci', timeout=900)
 def the_python_package_works_with_its_oldest_dependencies(bench):
     bench.note = Notebook(bench, OLDEST).test(*OWN_TESTS, *SAFETY_TESTS)
 

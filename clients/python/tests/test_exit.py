@@ -8,6 +8,7 @@ import pytest
 PREAMBLE = '''
 import atexit, contextlib, fsspec, io, json, multiprocessing, sys, threading
 PATH = sys.argv[1]
+NAME = PATH.partition('/')[0]
 URL = f'ingestd://{PATH}'
 def system(): return fsspec.filesystem('ingestd')
 def save(): system().pipe(PATH, b'[1]')
@@ -30,6 +31,19 @@ file.write('[1]')''',
 file = None
 atexit.register(lambda: (save(), file.close()))
 file = system().open(PATH + '-open', 'wb')''',
+    'exit handler that reads': '''
+def finish():
+    with system().transaction: system().pipe(PATH, system().cat(system().ls(NAME, detail=False)[0]))
+atexit.register(finish)
+system().pipe(PATH + '-source', b'[1]')''',
+    'finalizer that cannot read': '''
+class Saver:
+    def __del__(self):
+        try: self.fs.exists(self.path)
+        except RuntimeError: self.fs.pipe(self.path, b'[1]')
+saver = Saver()
+saver.fs, saver.path = system(), PATH
+saver.fs.mkdir(NAME)''',
     'thread that outlives the main one': '''
 open('local', 'w').write('[1]')
 system()

@@ -2,15 +2,13 @@
 
 import asyncio
 import concurrent.futures
-import contextlib
 import errno
 import sys
 import threading
 import time
 from collections.abc import Awaitable, Callable, Mapping
 
-from fsspec.asyn import get_loop
-
+from . import loop
 from .entries import Location
 from .names import ancestors
 from .sources import Memory
@@ -65,7 +63,7 @@ class Batch:
     async def flush(self) -> None:
         """Returns once the draft has every file that was accepted before the call."""
         if sys.is_finalizing():
-            # Python has stopped the thread of fsspec's loop.
+            # Python has stopped the thread of the package's loop.
             if self._sending and not self._sending.done():
                 raise OSError('Python has exited during a request')
             files = self._files
@@ -75,13 +73,12 @@ class Batch:
             await asyncio.shield(asyncio.wrap_future(sending))
 
     def wait(self) -> bool:
-        """The blocking form of `flush`, which leaves an error to the next one. It fails in fsspec's event loop."""
+        """The blocking form of `flush`, which leaves an error to the next one. It fails in the package's loop."""
         sending = self._start()
         if not sending or sending.done():
             return True
-        with contextlib.suppress(RuntimeError):
-            if asyncio.get_running_loop() is get_loop():
-                return False
+        if loop.is_current():
+            return False
         concurrent.futures.wait([sending])
         return True
 
@@ -103,10 +100,11 @@ class Batch:
         self._started = 0.0
 
     def _start(self) -> concurrent.futures.Future[None] | None:
-        """All batches are sent in fsspec's loop, so that a caller in another one can block on them."""
+        """All batches are sent in the package's loop, so that a caller in another one can block on them."""
         with self._lock:
             if self._files:
-                self._sending = asyncio.run_coroutine_threadsafe(self._run(self._files, self._sending), get_loop())
+                sending = self._run(self._files, self._sending)
+                self._sending = asyncio.run_coroutine_threadsafe(sending, loop.get_loop())
                 self._clear()
             elif self._sending and self._sending.done() and not self._sending.exception():
                 self._sending = None

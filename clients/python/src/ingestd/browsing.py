@@ -206,7 +206,7 @@ class BrowsingFileSystem(AsyncFileSystem):
 
     def walk(self, path: str, *args: Any, **kwargs: Any) -> Iterator[Level]:
         """The blocking form of `_walk`."""
-        return iterate(self._walk(path, *args, **kwargs), self.loop)
+        return iterate(self._walk(path, *args, **kwargs))
 
     # Reading
 

@@ -79,7 +79,7 @@ class Draft:
                     self.journal = Journal.create()
         # The others must see the writes so far, and their own must not be replaced by those.
         if self.batch and not self.batch.wait():
-            self.failure = OSError(errno.EBUSY, "the transaction was passed on from within fsspec's event loop")
+            self.failure = OSError(errno.EBUSY, "the transaction was passed on from within the package's event loop")
 
     async def flush(self) -> None:
         """Precedes each request that reads the draft or writes to it."""

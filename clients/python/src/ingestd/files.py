@@ -64,7 +64,7 @@ class ReadFile(AbstractBufferedFile):
             is_sequential = start == self._fetched_end
             cache.blocksize = min(4 * cache.blocksize, self._LARGEST_BLOCK_SIZE) if is_sequential else self.blocksize
         self._fetched_end = end
-        return Job(Reader(self.fs.connection, None).read(self._entry, start, end), self.fs.loop).result()
+        return Job(Reader(self.fs.connection, None).read(self._entry, start, end)).result()
 
     def __reduce__(self) -> tuple[Any, ...]:
         return ReadFile, (self.fs, self._entry, self._options, self.loc)
@@ -157,7 +157,7 @@ class WriteFile(AbstractBufferedFile):
             if self._sending:
                 self._sending.cancel()
             # The collector can run in the event loop's thread, which must not wait.
-            Job(self._abort(None), self.fs.loop)
+            Job(self._abort(None))
 
     def _dealloc_warn(self, wrapper: object) -> None:
         """The wrappers of `io` call this before their finalizer closes the file."""
@@ -178,13 +178,13 @@ class WriteFile(AbstractBufferedFile):
             raise ValueError('the file has been stored or discarded already')
         self._await_part()
         self._end()
-        Job(self._store(), self.fs.loop).result()
+        Job(self._store()).result()
 
     def discard(self) -> None:
         """Closes the file without storing it."""
         if not self._has_ended:
             self._end()
-            Job(self._abort(None), self.fs.loop).result()
+            Job(self._abort(None)).result()
 
     def _end(self) -> None:
         self._has_ended = self.closed = True
@@ -196,7 +196,7 @@ class WriteFile(AbstractBufferedFile):
     def _send_part(self) -> None:
         self._await_part()
         part, self._part = self._part, bytearray()
-        self._sending = Job(self._append(part), self.fs.loop)
+        self._sending = Job(self._append(part))
         _parts.add(self._sending)
 
     def _await_part(self) -> None:

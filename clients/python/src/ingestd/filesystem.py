@@ -3,11 +3,10 @@
 import asyncio
 import dataclasses
 import datetime
-import os
+import sys
 from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
-from fsspec.asyn import get_loop
 from fsspec.core import get_compression
 from fsspec.utils import stringify_path
 
@@ -20,6 +19,7 @@ from .editing import EditingFileSystem
 from .entries import require_file
 from .errors import UnavailableError, VersionNotFoundError
 from .files import CompressedFile, ReadFile, TextFile, WriteFile
+from .loop import get_loop
 from .names import quote
 from .reading import Reader
 from .settings import Account
@@ -29,6 +29,8 @@ from .transaction import Ticket, Transaction
 
 # Shorter than the time for which proxies usually let a request be silent.
 _POLL_SECONDS = 25
+# Libraries pass these to any file system. This one has its own loop, and no cache of listings.
+_IGNORED_OPTIONS = {'loop', 'use_listings_cache', 'listings_expiry_time', 'max_paths'}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -80,18 +82,17 @@ class IngestdFileSystem(EditingFileSystem):
         session: str | None = None,
         ticket: Ticket | None = None,
         asynchronous: bool = False,
-        loop: asyncio.AbstractEventLoop | None = None,
         batch_size: int | None = None,
         **ignored: Any,
     ) -> None:
-        # Libraries pass these options of fsspec's cache of listings to any file system. This one has no such cache.
-        if unknown := ignored.keys() - {'use_listings_cache', 'listings_expiry_time', 'max_paths'}:
+        if unknown := ignored.keys() - _IGNORED_OPTIONS:
             raise TypeError(f'unknown options for ingestd://: {", ".join(sorted(unknown))}')
         timeout, retry_for = settings.number('timeout', timeout), settings.number('retry_for', retry_for)
         if timeout <= 0 or retry_for < 0:
             raise ValueError('timeout must be positive, and retry_for must not be negative')
         batch_size = None if batch_size is None else int(settings.number('batch_size', batch_size))
-        super().__init__(asynchronous=settings.flag('asynchronous', asynchronous), loop=loop, batch_size=batch_size)
+        asynchronous = settings.flag('asynchronous', asynchronous)
+        super().__init__(asynchronous=asynchronous, loop=self.loop, batch_size=batch_size)
         account = settings.account_from(api, token, token_file, ca_file, owner)
         settings.check_protects_token(account, insecure_http)
         self.connection = Connection(account, timeout, retry_for)
@@ -114,9 +115,9 @@ class IngestdFileSystem(EditingFileSystem):
         return super().to_dict(include_password=include_password) | pinned
 
     @property
-    def loop(self) -> asyncio.AbstractEventLoop:
-        """The loop of the blocking methods. A forked process has its own."""
-        return self._loop if self._loop and self._pid == os.getpid() else get_loop()
+    def loop(self) -> asyncio.AbstractEventLoop | None:
+        """The loop of the blocking methods. Once it has stopped, `None` makes those of fsspec raise instead of wait."""
+        return None if sys.is_finalizing() else get_loop()
 
     # Transactions
 
@@ -172,13 +173,13 @@ class IngestdFileSystem(EditingFileSystem):
 
     def _open(self, path: str, mode: str = 'rb', **options: Any) -> ReadFile | WriteFile:
         if mode == 'rb':
-            entry = Job(self._reader().stat(self._require_path(path)), self.loop).result()
+            entry = Job(self._reader().stat(self._require_path(path))).result()
             require_file(entry)
             return ReadFile(self, entry, options)
         if mode not in ('wb', 'xb'):
             raise NotImplementedError(f"a stored file cannot be changed in place with mode {mode!r}; use 'wb'")
         change = self._change()
-        (location,) = Job(self._prepare(change, [(path, path, Memory(b''))], mode == 'xb'), self.loop).result()
+        (location,) = Job(self._prepare(change, [(path, path, Memory(b''))], mode == 'xb')).result()
         return WriteFile(self, change, location, mode=mode, **options)
 
     # Versions
@@ -225,7 +226,7 @@ class IngestdFileSystem(EditingFileSystem):
 
     def follow(self, dataset: str, since: int | None = None) -> Iterator[Version]:
         """The blocking form of `_follow`."""
-        return iterate(self._follow(dataset, since), self.loop)
+        return iterate(self._follow(dataset, since))
 
     async def _tag(self, dataset: str, tag: str, version: int | str = 'latest') -> Version:
         """Tags a version, given by its number or another tag. This is not part of a transaction."""

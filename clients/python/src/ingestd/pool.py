@@ -39,7 +39,7 @@ class Pool:
         return _pools[key]
 
     def session(self) -> aiohttp.ClientSession:
-        """For one request. The loops of fsspec and Zarr never shut down, so nothing could close a longer session."""
+        """For one request. Loops such as Zarr's never shut down, so nothing could close a longer session."""
         return aiohttp.ClientSession(
             connector=self._connector,
             connector_owner=False,

@@ -4,14 +4,13 @@ import asyncio
 import concurrent.futures
 import contextlib
 import functools
-import os
 import sys
 import threading
 import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Iterator
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
-from fsspec.asyn import get_loop, reset_lock
+from . import loop
 
 Item = TypeVar('Item')
 Result = TypeVar('Result')
@@ -19,10 +18,6 @@ Parameters = ParamSpec('Parameters')
 
 # How long a failed or interrupted call waits for the work that it has started.
 _GRACE_SECONDS = 5
-
-# Older releases of fsspec hand a forked process the loop of its parent, which has no thread there.
-if hasattr(os, 'register_at_fork'):
-    os.register_at_fork(after_in_child=reset_lock)
 
 
 async def each(function: Callable[[Item], Awaitable[Result]], items: Iterable[Item], limit: int = 16) -> list[Result]:
@@ -72,13 +67,12 @@ def _final_loop() -> asyncio.AbstractEventLoop:
 
 
 class Job:
-    """A coroutine that runs in fsspec's event loop, for a caller in another thread.
+    """A coroutine that runs in the package's event loop, for a caller in another thread.
 
     Python stops that loop's thread before it runs the last finalizers. Their jobs run in the caller's thread.
     """
 
-    def __init__(self, coroutine: Coroutine[Any, Any, Any], loop: asyncio.AbstractEventLoop | None = None) -> None:
-        self._loop = loop or get_loop()
+    def __init__(self, coroutine: Coroutine[Any, Any, Any]) -> None:
         self._has_ended = threading.Event()
         self._future: asyncio.Future[Any] | concurrent.futures.Future[Any]
         if sys.is_finalizing():
@@ -88,7 +82,7 @@ class Job:
             running = self._run(coroutine)
             # If the job is cancelled before it starts, Python would warn that the coroutine was never awaited.
             weakref.finalize(running, coroutine.close).atexit = False
-            self._future = asyncio.run_coroutine_threadsafe(running, self._loop)
+            self._future = asyncio.run_coroutine_threadsafe(running, loop.get_loop())
 
     async def _run(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
         try:
@@ -101,7 +95,8 @@ class Job:
         if sys.is_finalizing() and not self._future.done():
             raise OSError('Python has exited during a request')
         try:
-            self._check_may_wait()
+            if loop.is_current():
+                raise RuntimeError('a blocking method was called in its own event loop; await its coroutine instead')
             # On Windows, a wait without a timeout cannot be interrupted.
             while not self._has_ended.wait(1):
                 pass
@@ -120,21 +115,14 @@ class Job:
         """Does not wait."""
         self._future.cancel()
 
-    def _check_may_wait(self) -> None:
-        running = None
-        with contextlib.suppress(RuntimeError):
-            running = asyncio.get_running_loop()
-        if running is self._loop:
-            raise RuntimeError("a blocking method was called in fsspec's event loop; await its coroutine instead")
 
-
-def iterate(items: AsyncIterator[Item], loop: asyncio.AbstractEventLoop) -> Iterator[Item]:
+def iterate(items: AsyncIterator[Item]) -> Iterator[Item]:
     """The synchronous form of an iterator that never yields `None`."""
 
     async def step() -> Item | None:
         return await anext(items, None)
 
-    while (item := Job(step(), loop).result()) is not None:
+    while (item := Job(step()).result()) is not None:
         yield item
 
 
@@ -145,6 +133,6 @@ def blocking(
 
     @functools.wraps(method)
     def call(self: Any, /, *args: Parameters.args, **kwargs: Parameters.kwargs) -> Result:
-        return Job(method(self, *args, **kwargs), self.loop).result()
+        return Job(method(self, *args, **kwargs)).result()
 
     return call

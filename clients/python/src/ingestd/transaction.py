@@ -1,6 +1,5 @@
 """Transactions, and how other instances and processes join them."""
 
-import asyncio
 import dataclasses
 import functools
 import hashlib
@@ -39,10 +38,6 @@ class Participant(Protocol):
 
     connection: Connection
     transaction_key: str
-
-    @property
-    def loop(self) -> asyncio.AbstractEventLoop:
-        """The loop of the blocking methods."""
 
     def current_draft(self) -> Draft | None:
         """The draft of the transaction that it is in."""
@@ -101,7 +96,7 @@ class Transaction(fsspec.transaction.Transaction):
             commit = False
             raise
         finally:
-            Job(self._complete(commit), self.fs.loop).result()
+            Job(self._complete(commit)).result()
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: TracebackType | None) -> None:
         with shutdown.reporting('a transaction was not committed'):
