@@ -22,6 +22,8 @@ from ports import free_port
 
 BIN = Path(__file__).resolve().parents[2] / ".build/release"
 MIB, GIB = 1 << 20, 1 << 30
+# The release that benchmarks compare this build with.
+RELEASE = "0.10.0"
 
 
 def released_programs(version: str) -> Path:
