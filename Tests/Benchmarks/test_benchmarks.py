@@ -2,6 +2,7 @@
 import importlib
 import itertools
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -115,6 +116,20 @@ class PublishTests(unittest.TestCase):
         for section in old.split('\n## ')[1:]:
             if not section.startswith('Small reads\n'):
                 self.assertIn(section, new)
+
+    def test_a_section_is_published_for_the_first_time_in_its_place(self):
+        page = self.checkout / 'benchmarks/results.md'
+        page.write_text(re.sub(r'(?s)## Links of 200 Mbit/s, BBR\n.*?(?=## )', '', page.read_text()))
+        table = results.Table()
+        table.add_paired('Upload', results.Series([1]), 'MinIO', results.Series([2]), 'MB/s', minimum=0.97)
+        (self.checkout / 'benchmarks/reference').write_text(
+            f"#!/bin/sh\nprintf '%s' '{table.text('', as_json=True)}'\nexit 1\n")
+        self.publish('--only', 'links-200-bbr')
+        new, overview, readme = self.pages(self.checkout)
+        self.assertRegex(new, r'(?s)## Three servers, 8.*## Links of 200 Mbit/s, BBR\n.*## Serial stages')
+        self.assertIn('`benchmarks/reference --mbit 200 --congestion bbr ', new)
+        self.assertIn('(results.md#links-of-200-mbits-bbr) | Upload | 0.50 × MinIO | ≥ 0.97 |', overview)
+        self.assertEqual(readme, self.pages(REPOSITORY)[2])
 
     def test_a_failed_benchmark_changes_nothing(self):
         (self.checkout / 'benchmarks/small-reads').write_text('#!/bin/sh\nexit 1\n')

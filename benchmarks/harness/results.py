@@ -64,8 +64,9 @@ class Table:
         self.add(name, result.text(unit), baseline=f"{baseline_name}: {baseline.text(unit)}", ratio=ratios.text(),
                  target=target)
 
-    def add_bounded(self, name: str, result: str, value: float, maximum: float | None) -> None:
-        self.add(name, result, target="" if maximum is None else self._verdict(f"≤ {maximum:g}", value <= maximum))
+    def add_bounded(self, name: str, result: str, value: float, maximum: float | None, baseline: str = "") -> None:
+        target = "" if maximum is None else self._verdict(f"≤ {maximum:g}", value <= maximum)
+        self.add(name, result, baseline=baseline, target=target)
 
     def add_cost(self, name: str, cost: Series) -> None:
         self.add(f"{name}: daemon CPU", cost.text("s/GiB"))

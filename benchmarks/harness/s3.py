@@ -9,7 +9,7 @@ import re
 import ssl
 import time
 import urllib.parse
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
 from harness.rig import MIB, Server
@@ -25,9 +25,15 @@ class System:
     ports: list[int]
     access_key: str
     secret: str
-    host: str = "127.0.0.1"
+    # One for each server, or one for all.
+    hosts: Sequence[str] = ("127.0.0.1",)
     # Set for TLS.
     ca_file: Path | None = None
+
+    def address(self, number: int) -> tuple[str, int]:
+        """The host and the port of an S3 listener. Higher numbers wrap around."""
+        node = number % len(self.ports)
+        return self.hosts[node % len(self.hosts)], self.ports[node]
 
     def cpu_seconds(self) -> float:
         """Of the servers and their child processes, such as etcd."""
@@ -46,8 +52,8 @@ class System:
 class Connection:
     """One keep-alive connection that signs requests, but not their bodies."""
 
-    def __init__(self, system: System, port: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self.system, self.host, self.reader, self.writer = system, f"{system.host}:{port}", reader, writer
+    def __init__(self, system: System, host: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self.system, self.host, self.reader, self.writer = system, host, reader, writer
         self.time = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
         self.scope = f"{self.time[:8]}/us-east-1/s3/aws4_request"
         self.key = f"AWS4{system.secret}".encode()
@@ -101,11 +107,10 @@ def timed(system: System, count: int, work: Callable[[list[Connection]], Awaitab
     """The seconds that `work` takes with that many connections."""
 
     async def run() -> float:
-        ports = [system.ports[number % len(system.ports)] for number in range(count)]
         tls = ssl.create_default_context(cafile=system.ca_file) if system.ca_file else None
         connections = [
-            Connection(system, port, *await asyncio.open_connection(system.host, port, limit=MIB, ssl=tls))
-            for port in ports
+            Connection(system, f"{host}:{port}", *await asyncio.open_connection(host, port, limit=MIB, ssl=tls))
+            for host, port in map(system.address, range(count))
         ]
         start = time.monotonic()
         await work(connections)

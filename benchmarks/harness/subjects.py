@@ -43,9 +43,11 @@ def require_programs(parser: argparse.ArgumentParser, options: argparse.Namespac
             parser.error(f"{program} was not found; install it, or set --bin or --peer-bin")
 
 
-def enter_network_namespace() -> None:
+def enter_network_namespace(has_own_mounts: bool = False) -> None:
+    """Restarts the program without a network. Mounts of its own do not outlast its processes."""
     if run("ip", "-o", "link", "show", "up"):
-        os.execvp("unshare", ["unshare", "-n" if os.geteuid() == 0 else "-rn", sys.executable, *sys.argv])
+        flags = ("-n" if os.geteuid() == 0 else "-rn") + ("m" if has_own_mounts else "")
+        os.execvp("unshare", ["unshare", flags, sys.executable, *sys.argv])
     run("ip", "link", "set", "lo", "up")
     run("ip", "address", "add", f"{TEST_HOST}/32", "dev", "lo")
 

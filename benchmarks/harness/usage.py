@@ -21,12 +21,13 @@ class Thread(NamedTuple):
 class Usage(NamedTuple):
     """Counters since the processes started, or between two readings.
 
-    CPU time and page faults include threads that have exited. `threads` and the context switches do not.
+    CPU time, page faults and written bytes include threads that have exited. `threads` and the context switches do not.
     """
 
     cpu_seconds: float
     page_faults: int
     threads: dict[int, Thread]
+    written_bytes: int = 0
 
     @property
     def context_switches(self) -> int:
@@ -38,12 +39,13 @@ class Usage(NamedTuple):
             new, old = threads[number], earlier.threads[number]
             threads[number] = new._replace(cpu_seconds=new.cpu_seconds - old.cpu_seconds,
                                            context_switches=new.context_switches - old.context_switches)
-        return Usage(self.cpu_seconds - earlier.cpu_seconds, self.page_faults - earlier.page_faults, threads)
+        return Usage(self.cpu_seconds - earlier.cpu_seconds, self.page_faults - earlier.page_faults, threads,
+                     self.written_bytes - earlier.written_bytes)
 
 
 def read_usage(servers: Sequence[Server]) -> Usage:
     leaders = {server.process.pid for server in servers}
-    ticks, faults, threads = 0, 0, {}
+    ticks, faults, written, threads = 0, 0, 0, {}
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # It has exited.
             # The fields after the name, as in proc_pid_stat(5).
@@ -52,8 +54,18 @@ def read_usage(servers: Sequence[Server]) -> Usage:
             if parent in leaders or session in leaders:
                 ticks += user + system
                 faults += minor + major
+                written += _read_written_bytes(process)
                 threads.update(_read_threads(process))
-    return Usage(ticks / os.sysconf("SC_CLK_TCK"), faults, threads)
+    return Usage(ticks / os.sysconf("SC_CLK_TCK"), faults, threads, written)
+
+
+def _read_written_bytes(process: Path) -> int:
+    """What the process has sent to block devices, or has left in the page cache for them. See proc_pid_io(5)."""
+    try:
+        counters = dict(line.split(": ") for line in (process / "io").read_text().splitlines())
+    except PermissionError:  # It is a zombie, which only root may read.
+        return 0
+    return int(counters["write_bytes"]) - int(counters["cancelled_write_bytes"])
 
 
 def _read_threads(process: Path) -> dict[int, Thread]:

@@ -1,0 +1,1 @@
+"""The parts of benchmarks/reference. benchmarks/serial-stages uses the same installation."""
