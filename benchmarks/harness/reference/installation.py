@@ -1,6 +1,5 @@
 """ingestd and MinIO as the manual recommends them: three servers of four disks, 8+4, and TLS on every connection."""
 
-import contextlib
 import json
 import os
 import shutil
@@ -10,15 +9,13 @@ from pathlib import Path
 from harness import s3, subjects
 from harness.network import Machine
 from harness.reference import clients
-from harness.rig import MIB, Rig, Server, free_port, wait_for
+from harness.rig import Rig, Server, free_port, wait_for
 from harness.s3 import System
 from harness.subjects import run
 
 SERVER_COUNT, DISK_COUNT = 3, 4
 # On a shared file system, every write would otherwise change the capacity of each disk, which takes a log command.
 DISK_CAPACITY_MIB = 4096
-# What may remain of removed data, such as the records of the roots.
-REMAINDER_BYTES = 4 * MIB
 
 
 def make_disks(rig: Rig, name: str) -> list[Path]:
@@ -63,7 +60,6 @@ class Ingestd:
         keys = json.loads(self._get("/s3/credentials"))
         hosts = [machine.host for machine in machines]
         self.system = System(name, servers, s3_ports, keys["access_key"], keys["secret_key"], hosts, self._ca_file)
-        self._empty_bytes = self._stored_bytes()
 
     def cli(self, *arguments: object) -> str:
         environment = self._rig.environment(0) | {
@@ -88,7 +84,7 @@ class Ingestd:
         self.cli("import", "-Q", f"{directory.as_uri()}/", dataset)
 
     def remove(self, *datasets: str) -> None:
-        """Takes all datasets that have data, and returns when the disks are empty."""
+        """Takes all datasets that have data, and returns when their shards are deleted."""
         # S3 writes wait in a draft, which would block the removal.
         for draft in self._list("/drafts"):
             if draft["dataset"] in datasets:
@@ -96,9 +92,7 @@ class Ingestd:
         for dataset in self._list("/catalog"):
             if dataset["name"] in datasets:
                 self.cli("dataset", "rm", "--now", dataset["name"])
-        limit = self._empty_bytes + REMAINDER_BYTES
-        wait_for(lambda: self._stored_bytes() <= limit, f"{self._name} to delete {', '.join(datasets)}")
-        self._empty_bytes = self._stored_bytes()
+        wait_for(lambda: not self._has_shard_files(), f"{self._name} to delete {', '.join(datasets)}")
 
     @property
     def _authorization(self) -> list[str]:
@@ -114,13 +108,8 @@ class Ingestd:
         voters = json.loads(self._get("/health/report") or "{}").get("voters") or {}
         return bool(sum(voters.values()) == SERVER_COUNT)
 
-    def _stored_bytes(self) -> int:
-        total = 0
-        for directory, _, names in (entry for disks in self._disks for disk in disks for entry in os.walk(disk)):
-            for name in names:
-                with contextlib.suppress(FileNotFoundError):  # The daemon is deleting files.
-                    total += os.path.getsize(os.path.join(directory, name))
-        return total
+    def _has_shard_files(self) -> bool:
+        return any(names for disks in self._disks for disk in disks for _, _, names in os.walk(disk / "shards"))
 
     def _start(self, number: int, membership: list[str], peer_port: int, s3_port: int) -> Server:
         name, port = f"{self._name}{number}", free_port()
