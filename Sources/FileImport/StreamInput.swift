@@ -31,6 +31,9 @@ package final class StreamInput: Sendable {
     /// Whether no byte has been read.
     package var isEmpty: Bool { !hasBytes.load(ordering: .relaxed) }
 
+    /// Whether an exit status confirms that the input is complete.
+    package var hasProducer: Bool { producer != nil }
+
     /// For messages.
     package var name: String {
         if let producer { return "the output of \(producer.name)" }

@@ -10,7 +10,10 @@ extension SourceUpload {
         let source: any UploadSource =
             parameters.format == .car ? CARSource(input) : EntrySource(input, parameters)
         var parameters = parameters
-        if input.stream != nil, input.archive == nil { parameters.terms.isPiped = true }
+        // Empty output is deliberate if its command exits with 0, and is not committed otherwise.
+        if input.stream?.hasProducer == false, input.archive == nil {
+            parameters.terms.isPiped = true
+        }
         self.init(source, parameters, identity: identity, in: context)
     }
 }

@@ -35,6 +35,9 @@ def only_the_output_of_a_successful_command_is_stored(bench):
         client.run('put', FLAG, 'set', '--format', 'tar', '--', *pack.split())
         found = [client.run('cat', f'set/{name}')[0] for name in ('dump', 'f')]
         expect(found == ['complete', 'packed'], 'the dataset has %s', found)
+        client.run('put', FLAG, '--fail-if-empty', 'set/dump', '--', 'true', status=LOCAL)
+        client.run('put', FLAG, 'set/dump', '--', 'true')
+        daemon.expect_reads('set/dump', b'')
 
 
 def is_running(process):
