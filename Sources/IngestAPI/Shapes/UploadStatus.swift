@@ -53,6 +53,9 @@ package struct UploadStatus: Equatable, Sendable, Codable {
         }
     }
 
+    /// The message of `error` for a stream that has stored all of its blocks.
+    package static let sealedStreamReason = "the stream is complete"
+
     package var id: String
     package var state: State
     package var name: String

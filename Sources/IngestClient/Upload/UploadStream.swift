@@ -102,16 +102,12 @@ final class UploadStream: @unchecked Sendable {
     /// Ends a stream with the blocks that it has acknowledged.
     func seal() async throws {
         guard case .open(let id) = upload else { return }
-        while true {
-            do {
-                let end =
-                    if let known = offset.take() { known } else {
-                        try await offset(at: client.position(of: id), within: 0 ... .max)
-                    }
-                return try await client.sealStream(id, at: end)
-            } catch let error as ClientError {
-                try await pause(after: error)
-            }
+        do {
+            try await requestSeal(of: id)
+        } catch  where [.uploadEnded, .coordinatorLost].contains(FailureKind(error)) {
+            // A request whose response was lost may be what has ended the stream.
+            let status = try await context.retrying { try await client.uploadIfKnown(id) }
+            guard status?.error?.message == UploadStatus.sealedStreamReason else { throw error }
         }
     }
 
@@ -146,6 +142,20 @@ final class UploadStream: @unchecked Sendable {
                 {
                     continue
                 }
+                try await pause(after: error)
+            }
+        }
+    }
+
+    private func requestSeal(of id: String) async throws {
+        while true {
+            do {
+                let end =
+                    if let known = offset.take() { known } else {
+                        try await offset(at: client.position(of: id), within: 0 ... .max)
+                    }
+                return try await client.sealStream(id, at: end)
+            } catch let error as ClientError {
                 try await pause(after: error)
             }
         }
