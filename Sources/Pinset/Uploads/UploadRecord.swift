@@ -186,11 +186,11 @@ package struct UploadRecord: Equatable, Sendable {
             || options.request?.isBatch == true
     }
 
-    /// `nil` while it is open, and for an internal upload or a stream.
+    /// `nil` while it is open, and for an internal upload, a stream or one that was continued.
     package var ending: Ending? {
         if isInternal { return nil }
-        // A group counts once, as the upload that ends it.
-        if leader != nil || lease?.group != nil && lease?.fence?.successor != nil { return nil }
+        // Uploads that join or continue each other count once, as the one that ends them.
+        if leader != nil || lease?.fence?.successor != nil { return nil }
         return switch phase {
         case .completed: .copied
         case .open: nil
