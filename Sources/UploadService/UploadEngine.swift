@@ -132,6 +132,7 @@ final class UploadEngine: @unchecked Sendable {
     /// - Parameter wanted: What the client has found; anything else is not made visible.
     /// - Throws: `UploadInterrupted` when fewer bytes are here than were said to come.
     func finish(expecting wanted: CID? = nil) async throws -> UploadResult {
+        guard !opening.holdsBase else { throw UploadServiceError.onlyHoldsBase(session.id) }
         // A client whose source breaks off may end its body as if that were all, as curl does.
         if let length, offset < length {
             throw UploadInterrupted(

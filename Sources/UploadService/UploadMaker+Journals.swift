@@ -18,7 +18,8 @@ extension UploadMaker {
             id, parameters, author: opening.author, expectedByteCount: opening.length,
             isResumable: true, leaseSeconds: opening.isLocalJob == true ? nil : leaseSeconds,
             continuing: opening.predecessor.flatMap { UploadID($0) },
-            joining: opening.leader.flatMap { UploadID($0) }, log: log
+            joining: opening.leader.flatMap { UploadID($0) }, holdsBase: opening.holdsBase,
+            log: log
         ) { session in
             var opening = opening
             (opening.base, opening.inherited) = (

@@ -56,7 +56,8 @@ package final class UploadMaker: Sendable {
     func withNewSession<Upload>(
         _ id: UploadID, _ parameters: AddParameters, author: String?, expectedByteCount: Int?,
         isResumable: Bool, leaseSeconds: Int? = nil, continuing predecessor: UploadID? = nil,
-        joining leader: UploadID? = nil, log: Logger, open: (UploadSession) async throws -> Upload
+        joining leader: UploadID? = nil, holdsBase: Bool = false, log: Logger,
+        open: (UploadSession) async throws -> Upload
     ) async throws -> Upload {
         var (options, token) = try await admit(
             parameters, author: author, after: predecessor ?? leader)
@@ -74,8 +75,10 @@ package final class UploadMaker: Sendable {
         var attempt = 1
         while true {
             let base =
-                try await isCompared ? base(parameters, of: options.name, for: token) : nil
+                try await isCompared
+                ? base(parameters, of: options.name, after: predecessor, for: token) : nil
             options.base = base?.layout
+            if holdsBase, let access = base?.access { try BaseHold.record(access, in: &options) }
             // With a base only new blocks need capacity, and their amount is not known yet.
             options.expectedByteCount = base == nil ? expectedByteCount : nil
             if isCompared, parameters.reusesNewestVersion, let expectedByteCount {
@@ -84,12 +87,15 @@ package final class UploadMaker: Sendable {
             if leader == nil {
                 try await checkProtection(of: options.expectedByteCount ?? 0, options)
             }
-            let session = makeSession(
-                id, options, parameters, token: token, base: base, inherited: inherited,
-                isResumable: isResumable, leaseSeconds: leaseSeconds,
-                leader: leader, log: log)
             do {
-                return try await open(session)
+                return try await bases.withLayout(of: base) { layout in
+                    options.base = layout
+                    let session = makeSession(
+                        id, options, parameters, token: token, base: base, inherited: inherited,
+                        isResumable: isResumable, leaseSeconds: leaseSeconds,
+                        leader: leader, log: log)
+                    return try await open(session)
+                }
             } catch let error as CommandRefused where attempt < Self.baseAttemptLimit {
                 guard case .baseUnavailable = error.refusal else {
                     throw try await explaining(error, byteCount: options.expectedByteCount, options)
@@ -165,16 +171,17 @@ package final class UploadMaker: Sendable {
             workers: peer.storage.hashers, slabs: slabs, isRecorded: isRecorded)
     }
 
-    private func base(_ parameters: AddParameters, of dataset: String, for token: TokenRecord?)
-        async throws -> UploadBase?
-    {
+    private func base(
+        _ parameters: AddParameters, of dataset: String, after predecessor: UploadID?,
+        for token: TokenRecord?
+    ) async throws -> UploadBase? {
         let reference = parameters.base ?? dataset
         guard !owners.hasAccessControl || token != nil else { throw BaseError.forbidden(reference) }
         let name: BaseName =
             if parameters.base == nil {
                 .ownDataset(dataset)
             } else if parameters.format == .car {
-                .ofArchive(reference, owner: parameters.baseOwner)
+                .ofArchive(reference, owner: parameters.baseOwner, continuing: predecessor)
             } else {
                 .reference(reference, owner: parameters.baseOwner)
             }

@@ -45,6 +45,9 @@ package struct UploadOpening: Codable, Sendable {
         self.lease = lease
     }
 
+    /// Whether the upload is a `BaseHold`.
+    package var holdsBase: Bool { terms?.holdsBase == true }
+
     func parameters() throws -> AddParameters {
         var parameters = try AddParameters(parsing: QueryString.parse(query), now: openedAt)
         parameters.terms = terms ?? UploadTerms()

@@ -250,7 +250,8 @@ final class UploadSession: BlockSink {
     }
 
     func baseLayers() async throws -> [IndexedLayer] {
-        try await peer.driver.read { [id] in $0.indexedLayers($0.upload(id)?.baseLayers ?? []) }
+        guard let keeper = base?.keeper(for: id) else { return [] }
+        return try await peer.driver.read { $0.indexedLayers($0.upload(keeper)?.baseLayers ?? []) }
     }
 
     /// Makes the version a stack if the rule allows it. Otherwise the caller must `reuse` every
@@ -316,7 +317,7 @@ final class UploadSession: BlockSink {
     /// Seals the last shard of a stream, and leaves its shards to the group.
     func sealStream() async throws {
         _ = try await writer.seal()
-        let reason = "the stream is complete"
+        let reason = UploadStatus.sealedStreamReason
         try await peer.driver.performUnlessEnded(.lease(.fence(id, reason: reason)))
         // A fenced upload keeps its sealed shards, so this releases only what this peer holds.
         await writer.abort(reason: reason)

@@ -5,6 +5,7 @@ package struct UploadTerms: Equatable, Sendable, Codable {
     package static let datasetHeader = "Upload-Dataset"
     package static let renewalHeader = "Upload-New-Terms"
     package static let pipeHeader = "Upload-Piped"
+    package static let holdHeader = "Upload-Holds-Base"
 
     /// The ID of the dataset that the name meant when the command began.
     package var dataset: Int?
@@ -13,6 +14,9 @@ package struct UploadTerms: Equatable, Sendable, Codable {
     /// The sender did not know the length in advance, so empty content may mean a failed producer.
     /// Optional, because the journals of releases up to 0.9.0 lack it.
     package var isPiped: Bool?
+    /// The upload has no content, and keeps its base for the one that continues it. Optional,
+    /// because the journals of releases up to 0.10.0 lack it.
+    package var holdsBase: Bool?
 
     package init() {}
 
@@ -20,5 +24,6 @@ package struct UploadTerms: Equatable, Sendable, Codable {
         (dataset.map { [(Self.datasetHeader, "\($0)")] } ?? [])
             + (areNew ? [(Self.renewalHeader, "?1")] : [])
             + (isPiped == true ? [(Self.pipeHeader, "?1")] : [])
+            + (holdsBase == true ? [(Self.holdHeader, "?1")] : [])
     }
 }

@@ -65,7 +65,7 @@ package struct SourceUpload: Sendable {
     private mutating func attempt() async throws -> Outcome {
         if predecessor == nil, let outcome = try await resumeEarlierUpload() { return outcome }
         let meter = ProgressMeter()
-        let base = keptPlan == nil ? try await findBase() : nil
+        let base = keptPlan == nil ? try await chooseBase() : nil
         // With stored blocks, the size of the source does not tell how much space is needed.
         let size = base == nil && predecessor == nil ? try await source.measure(in: context) : nil
         if let size { context.warnIfScratchIsShort(blockCount: try source.blockCount(of: size)) }
@@ -82,6 +82,10 @@ package struct SourceUpload: Sendable {
     }
 
     // MARK: Source and plan
+
+    private mutating func chooseBase() async throws -> BaseBlocks? {
+        try await source.kind == .pipe ? holdBase() : findBase()
+    }
 
     /// `nil` if the upload proceeds without a base.
     func findBase() async throws -> BaseBlocks? {

@@ -94,7 +94,7 @@ final class StreamGroup: LeafStreams {
     deinit { sampler?.cancel() }
 
     var streamCount: Int { streams.count }
-    var worthwhileByteCount: Int { UploadContext.streamedByteCount }
+    var worthwhileByteCount: Int { context.streamThreshold }
 
     func open() async throws {
         guard leader == nil else { return }

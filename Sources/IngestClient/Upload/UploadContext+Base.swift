@@ -23,7 +23,7 @@ extension UploadContext {
 
     func baseBlocks(_ root: CID) async throws -> BaseBlocks? {
         try await requestBase {
-            try await BaseBlocks.download(root, client, scratch: workshop.scratch)
+            try await BaseBlocks.download(root, heldBy: baseHold, client, scratch: workshop.scratch)
         }
     }
 
@@ -38,7 +38,8 @@ extension UploadContext {
         guard base.isComplete, isCacheOfBase || isSubtree else {
             return try await baseBlocks(base.root)
         }
-        let blocks = BaseBlocks(root: base.root, isComplete: true, scratch: workshop.scratch)
+        let blocks = BaseBlocks(
+            root: base.root, heldBy: baseHold, isComplete: true, scratch: workshop.scratch)
         blocks.isExhaustive = false
         if let cache, isCacheOfBase {
             try HashCacheNodes.read(cache, of: base.root, blocks.add)

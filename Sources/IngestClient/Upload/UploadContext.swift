@@ -16,6 +16,10 @@ package struct UploadContext: Sendable {
     /// Otherwise an upload ends with its first failure, and leaves nothing for a rerun.
     private(set) var isResumable = true
     package var base = UploadBase.newestVersion
+    /// The upload that holds the base, so that its blocks can be found after its deletion too.
+    var baseHold: String?
+    /// An upload with fewer new bytes uses no streams.
+    var streamThreshold = UploadContext.streamedByteCount
     /// Reads every file, even if the hash cache lists it as unchanged.
     package var rehashes = false
     package var progress: any ProgressDisplay = HiddenProgress()

@@ -16,11 +16,14 @@ final class BaseBlocks {
     var isExhaustive = true
     /// The number of keys beyond which the list costs the service less than further lookups.
     var lookupBudget = 4 * BaseDocument.lookupLimit
+    private let query: [QueryItem]
     private let table: SpillTable
     private var partialKey: [UInt8] = []
 
-    init(root: CID, isComplete: Bool, scratch: any ScratchSpace) {
+    /// - Parameter hold: The upload that holds the base.
+    init(root: CID, heldBy hold: String? = nil, isComplete: Bool, scratch: any ScratchSpace) {
         self.root = root
+        query = ServiceClient.items(["upload": hold])
         self.isComplete = isComplete
         table = SpillTable(
             scratch: scratch, filterByteLimit: SpillTable.perBlockFilterByteLimit,
@@ -35,9 +38,9 @@ final class BaseBlocks {
     var isNone: Bool { root.isPlaceholder }
 
     static func download(
-        _ root: CID, _ client: ServiceClient, scratch: any ScratchSpace
+        _ root: CID, heldBy hold: String?, _ client: ServiceClient, scratch: any ScratchSpace
     ) async throws -> BaseBlocks {
-        let blocks = BaseBlocks(root: root, isComplete: false, scratch: scratch)
+        let blocks = BaseBlocks(root: root, heldBy: hold, isComplete: false, scratch: scratch)
         try await blocks.download(client)
         return blocks
     }
@@ -45,7 +48,7 @@ final class BaseBlocks {
     /// Adds at least those of the blocks that the base has.
     func lookUp(_ cids: [CID], _ client: ServiceClient) async throws {
         guard cids.count <= lookupBudget else { return try await download(client) }
-        var request = client.request(.POST, "/bases/\(root)/lookup")
+        var request = client.request(.POST, "/bases/\(root)/lookup", query)
         request.body = .bytes(cids.flatMap(\.multihashKey32.bytes))
         let flags = try await client.call(request).bytes
         guard flags.count == cids.count else {
@@ -72,7 +75,8 @@ final class BaseBlocks {
     }
 
     private func download(_ client: ServiceClient) async throws {
-        let response = try await client.execute(client.request(.GET, "/bases/\(root)/blocks"))
+        let response = try await client.execute(
+            client.request(.GET, "/bases/\(root)/blocks", query))
         try await addKeys(ContentStream(response.body, client), from: client)
         isComplete = response.headers.first(name: "Base-Complete") == "?1"
         isExhaustive = true

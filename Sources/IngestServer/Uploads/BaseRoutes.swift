@@ -90,7 +90,11 @@ struct BaseRoutes: Sendable {
         let query = try call.query()
         let owner = query.first { $0.name == "owner" && $0.value != "" }?.value
         switch query.first(where: { $0.name == "own" }).map({ $0.value ?? "true" }) {
-        case nil, "false": return .reference(call.argument, owner: owner)
+        case nil, "false":
+            guard let upload = query.first(where: { $0.name == "upload" })?.value else {
+                return .reference(call.argument, owner: owner)
+            }
+            return .ofArchive(call.argument, owner: owner, continuing: try UploadsRoute.id(upload))
         case "true" where owner == nil: return .ownDataset(call.argument)
         default: throw Problem(.badParameter, "own must be true or false, and excludes owner")
         }

@@ -6,6 +6,7 @@ extension UploadTerms {
         self.init()
         let value = { (name: String) in HTTPField.Name(name).flatMap { headers[$0] } }
         areNew = value(Self.renewalHeader).map(UploadFields.isTrue) ?? false
+        if value(Self.holdHeader).map(UploadFields.isTrue) == true { holdsBase = true }
         // A client that buffers a pipe sends a length, so it marks the pipe instead.
         let isMarked = value(Self.pipeHeader).map(UploadFields.isTrue) ?? false
         if isMarked || !Self.declaresLength(headers) { isPiped = true }

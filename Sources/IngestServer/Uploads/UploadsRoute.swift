@@ -491,6 +491,12 @@ struct UploadsRoute: Sendable {
             throw Problem(
                 .badRequest, "Upload-Joins requires format=car, without base or Upload-Continues")
         }
+        let isPartialCAR = parameters.format == .car && parameters.add.base != nil
+        guard !opening.holdsBase || isPartialCAR && opening.predecessor == nil else {
+            throw Problem(
+                .badRequest,
+                "\(UploadTerms.holdHeader) requires format=car and base, without Upload-Continues")
+        }
         return opening
     }
 

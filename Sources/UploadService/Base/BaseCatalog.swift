@@ -18,6 +18,41 @@ package struct BaseSelection: Codable, Equatable, Sendable {
     package var isComplete: Bool
     /// The base is a stack whose other blocks the caller may not see.
     var isReachableOnly: Bool?
+    /// The `BaseHold` that keeps the layers, if the layout has been deleted.
+    var heldBy: String?
+
+    var hold: UploadID? { heldBy.flatMap { UploadID($0) } }
+}
+
+/// A base as the state has it at one moment.
+private struct FoundBase: Sendable {
+    let selection: BaseSelection
+    let access: BaseHold.Access
+    let layers: [UploadID]
+    /// At least the number of its distinct shards.
+    let shardCount: Int
+
+    /// - Parameter hold: Keeps the layers of a layout that has been deleted.
+    init(
+        _ layout: UploadID, _ access: BaseHold.Access, heldBy hold: UploadID?, in state: PinsetState
+    ) {
+        layers = hold.flatMap(state.upload)?.baseLayers ?? state.layers(of: layout)
+        shardCount = layers.compactMap(state.layer).reduce(0) { $0 + $1.shardCount }
+        let excluded =
+            access.isHidden
+            ? Array(0..<shardCount)
+            : state.unusableShardNumbers(of: hold == nil ? [layout] : layers)
+        selection = BaseSelection(
+            root: access.root, layout: layout.description, excludedShards: excluded,
+            isComplete: excluded.isEmpty && access.hasOnlyReachableBlocks,
+            isReachableOnly: access.isReachableOnly ? true : nil, heldBy: hold?.description)
+        self.access = access
+    }
+
+    func hasOtherLayers(than other: FoundBase) -> Bool {
+        selection.layout != other.selection.layout || selection.heldBy != other.selection.heldBy
+            || layers != other.layers
+    }
 }
 
 /// What a selection refers to in the state.
@@ -36,8 +71,9 @@ package enum BaseName: Sendable {
     /// A root CID, a name, `NAME@7` or `NAME@TAG`. `owner` selects among the owners of the name.
     case reference(String, owner: String?)
     /// The same for a CAR, which may omit the blocks of a version that has been removed since it was
-    /// made. A pipe could not send them any more, so that version serves for as long as it is kept.
-    case ofArchive(String, owner: String?)
+    /// made. That version serves for as long as it can be restored, or the upload that the CAR
+    /// continues holds it.
+    case ofArchive(String, owner: String?, continuing: UploadID?)
     /// The caller's own dataset with exactly this name, which is the default base of an add.
     case ownDataset(String)
 }
@@ -56,14 +92,18 @@ package struct BaseCatalog: Sendable {
     /// Opens a base for lookups. If its index is unreadable nothing is reused, so that adding again
     /// heals.
     package func open(_ name: BaseName, token: TokenRecord?) async throws -> UploadBase {
-        try await withSelection(name, token: token) { try await load($0) }
+        try await withSelection(name, token: token) { selection, access in
+            let base = try await load(selection)
+            base.access = access
+            return base
+        }
     }
 
     /// Lists a base's blocks, which takes time in proportion to their number.
     package func list(_ name: BaseName, token: TokenRecord?) async throws -> (
         base: BaseDocument, keys: ReusableKeys
     ) {
-        try await withSelection(name, token: token) { selection in
+        try await withSelection(name, token: token) { selection, _ in
             let keys = try await keys(of: selection)
             return (BaseDocument(root: selection.root, complete: selection.isComplete), keys)
         }
@@ -115,16 +155,13 @@ package struct BaseCatalog: Sendable {
         guard let layout = UploadID(selection.layout) else { throw BaseError.changed }
         let root = try CID(selection.root)
         return try await peer.driver.read { state in
-            let held = upload.flatMap { state.upload($0)?.baseLayers } ?? []
+            let held = (selection.hold ?? upload).flatMap { state.upload($0)?.baseLayers } ?? []
             let ids = held.isEmpty ? state.layers(of: layout) : held
             let layers =
                 ids == [layout] ? [IndexedLayer(id: layout, root: root)] : state.indexedLayers(ids)
             var source = BaseSource(root: root, layout: layout, layers: layers)
             guard !selection.excludedShards.isEmpty else { return source }
-            var seen: Set<CID> = []
-            let shards = ids.flatMap { state.shardCIDs(ofUpload: $0) }.filter {
-                seen.insert($0).inserted
-            }
+            let shards = state.distinctShards(of: ids)
             source.excluded = Set(
                 selection.excludedShards.filter(shards.indices.contains).map { shards[$0] })
             if source.excluded.count == shards.count { source.layers = [] }
@@ -134,45 +171,44 @@ package struct BaseCatalog: Sendable {
 
     /// Starts over if the base's layers were replaced meanwhile.
     private func withSelection<Value>(
-        _ name: BaseName, token: TokenRecord?, _ body: (BaseSelection) async throws -> Value
+        _ name: BaseName, token: TokenRecord?,
+        _ body: (BaseSelection, BaseHold.Access) async throws -> Value
     ) async throws -> Value {
         let found = try await select(name, token: token)
         do {
-            return try await body(found.selection)
+            return try await body(found.selection, found.access)
         } catch {
             try Task.checkCancellation()
-            if try await select(name, token: token).layout.hasOtherLayers(than: found.layout) {
+            if try await select(name, token: token).hasOtherLayers(than: found) {
                 return try await withSelection(name, token: token, body)
             }
             peer.log.warning(
                 "cannot read the index of a base; none of its blocks are reused",
                 metadata: ["root": "\(found.selection.root)", "error": "\(error)"])
             var empty = found.selection
-            empty.excludedShards = Array(0..<found.layout.shardCount)
+            empty.excludedShards = Array(0..<found.shardCount)
             empty.isComplete = false
-            return try await body(empty)
+            return try await body(empty, found.access)
         }
     }
 
-    private func select(
-        _ name: BaseName, token: TokenRecord?
-    ) async throws -> (selection: BaseSelection, layout: ShardLayout) {
-        return try await peer.driver.read { state in
-            let pin = try Self.resolve(name, token: token, in: state)
-            // The blocks that the root does not link to may have come with another dataset's CAR.
-            let isHidden = token?.isRestricted == true && !pin.layout.hasOnlyReachableBlocks
-            let excluded =
-                isHidden ? Array(0..<pin.shardCount) : state.unusableShardNumbers(of: pin)
-            var selection = BaseSelection(
-                root: pin.root.description, layout: pin.upload.description,
-                excludedShards: excluded,
-                isComplete: excluded.isEmpty && pin.layout.hasOnlyReachableBlocks)
-            if let token, !pin.layout.layers.isEmpty,
-                !state.maySeeIndexedBlocks(of: pin.layout, with: token)
+    private func select(_ name: BaseName, token: TokenRecord?) async throws -> FoundBase {
+        try await peer.driver.read { state in
+            if case .ofArchive(let root, _, let predecessor?) = name,
+                let hold = try BaseHold(of: predecessor, on: root, token: token, in: state)
             {
-                selection.isReachableOnly = true
+                let keeper = state.hasContent(of: hold.layout) ? nil : hold.upload
+                return FoundBase(hold.layout, hold.access, heldBy: keeper, in: state)
             }
-            return (selection, pin.layout)
+            let pin = try Self.resolve(name, token: token, in: state)
+            let seesAll = token.map { state.maySeeIndexedBlocks(of: pin.layout, with: $0) } ?? true
+            let access = BaseHold.Access(
+                root: pin.root.description,
+                hasOnlyReachableBlocks: pin.layout.hasOnlyReachableBlocks,
+                // The blocks that the root does not link to may have come with another dataset's CAR.
+                isHidden: token?.isRestricted == true && !pin.layout.hasOnlyReachableBlocks,
+                isReachableOnly: !pin.layout.layers.isEmpty && !seesAll)
+            return FoundBase(pin.upload, access, heldBy: nil, in: state)
         }
     }
 
@@ -185,7 +221,7 @@ package struct BaseCatalog: Sendable {
                 let pin = state.newestReusableVersion(named: name, owner: token?.owner)
             else { throw .notFound(name) }
             return pin
-        case .ofArchive(let text, let owner):
+        case .ofArchive(let text, let owner, _):
             // Text that is no CID is a name, which means a live version.
             let removed = (try? CID(text)).flatMap { state.ownRemovedPin($0, of: token) }
             if let removed { return removed }
@@ -222,17 +258,17 @@ package struct BaseCatalog: Sendable {
     }
 }
 
-extension ShardLayout {
-    fileprivate func hasOtherLayers(than other: ShardLayout) -> Bool {
-        upload != other.upload || layers != other.layers
-    }
-}
-
 extension PinsetState {
-    fileprivate func unusableShardNumbers(of pin: RootRecord) -> [Int] {
-        let unusable = unusableShards(ofLayout: pin.upload)
+    /// The shards of layouts or layers, in the order that `BaseSelection` numbers them.
+    func distinctShards(of ids: [UploadID]) -> [CID] {
+        var seen: Set<CID> = []
+        return ids.flatMap { shardCIDs(ofUpload: $0) }.filter { seen.insert($0).inserted }
+    }
+
+    fileprivate func unusableShardNumbers(of ids: [UploadID]) -> [Int] {
+        let unusable = Set(ids.flatMap { unusableShards(ofLayout: $0) })
         guard !unusable.isEmpty else { return [] }
-        let shards = shardCIDs(ofUpload: pin.upload)
+        let shards = distinctShards(of: ids)
         return shards.indices.filter { unusable.contains(shards[$0]) }
     }
 

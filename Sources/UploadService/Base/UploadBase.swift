@@ -14,6 +14,8 @@ package final class UploadBase {
     let selection: BaseSelection
     package let layout: UploadID
     package let root: CID
+    /// Set for a base that a request has just named.
+    var access: BaseHold.Access?
     private var excluded: Set<CID>
     /// The shards that have become unreadable during the upload, each with the `reusedByteCount` at
     /// that time. The journal keeps them, so that a replay stops reusing them at the same block.
@@ -22,7 +24,7 @@ package final class UploadBase {
     private var lastChecked: (shard: CID, at: LogIndex)?
     private let driver: any ReplicatedState
     private let reader: BlockReader
-    private var layers: [UploadID]
+    private(set) var layers: [UploadID]
     /// `nil` if nothing is reusable.
     private var index: IndexHandle?
     private var used: Set<CID> = []
@@ -47,12 +49,18 @@ package final class UploadBase {
         layers == [layout] || selection.isReachableOnly == true
     }
 
+    /// The open upload whose `baseLayers` are the layers of this base.
+    ///
+    /// - Parameter upload: Has this base.
+    func keeper(for upload: UploadID) -> UploadID { selection.hold ?? upload }
+
     /// Switches to the layers that an upload holds, which a merge may have changed before it opened.
     func follow(_ upload: UploadID) async throws {
         guard index != nil else { return }
         let changed = try await driver.read {
-            [layers, root, reader] state -> ([IndexedLayer], IndexHandle)? in
-            guard let held = state.upload(upload)?.baseLayers, !held.isEmpty, held != layers
+            [layers, root, reader, keeper = keeper(for: upload)]
+            state -> ([IndexedLayer], IndexHandle)? in
+            guard let held = state.upload(keeper)?.baseLayers, !held.isEmpty, held != layers
             else { return nil }
             let indexed = state.indexedLayers(held)
             return (indexed, reader.indexes.openForReuse(root, layers: indexed, in: state))
@@ -135,14 +143,20 @@ package final class UploadBase {
     /// - Parameter upload: Holds those layers.
     func usedShards(by upload: UploadID) async throws -> [CID] {
         guard !used.isEmpty else { return [] }
-        return try await driver.read { [used, layers] state in
+        return try await driver.read { [used, layers, keeper = keeper(for: upload)] state in
             var unlisted = used
-            let held = state.upload(upload)?.baseLayers ?? layers
+            let held = state.upload(keeper)?.baseLayers ?? layers
             let listed = held.flatMap { state.shardCIDs(ofUpload: $0) }.filter {
                 unlisted.remove($0) != nil
             }
             // The state refuses a shard that the upload does not hold.
             return listed + unlisted.sorted()
+        }
+    }
+
+    func reusableShards() async throws -> [CID] {
+        try await driver.read { [layers, excluded] state in
+            state.distinctShards(of: layers).filter { !excluded.contains($0) }
         }
     }
 

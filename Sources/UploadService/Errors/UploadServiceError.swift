@@ -20,6 +20,7 @@ package enum UploadServiceError: CodedError, Equatable {
     case resumeDataLost(reason: String)
     case notResumable(UploadID)
     case notContinuable(UploadID)
+    case onlyHoldsBase(UploadID)
     case coordinatorDown(UploadID)
     case otherCoordinator(UploadID, PeerID)
     case keyInUse(UploadID)
@@ -48,6 +49,7 @@ package enum UploadServiceError: CodedError, Equatable {
         case .complete: .uploadComplete
         case .aborted, .resumeDataLost, .tokenRevoked: .uploadGone
         case .notResumable, .notContinuable, .keyInUse: .conflict
+        case .onlyHoldsBase: .badRequest
         case .offsetMismatch: .offsetMismatch
         case .lengthBelowOffset, .lengthChanged, .lengthExceeded, .requestTooLong: .lengthMismatch
         case .unexpectedRoot: .contentChanged
@@ -118,6 +120,9 @@ package enum UploadServiceError: CodedError, Equatable {
         case .notContinuable(let id):
             "upload \(id) cannot be continued on another server, because it is a single request; "
                 + "start a new upload"
+        case .onlyHoldsBase(let id):
+            "upload \(id) was opened with \(UploadTerms.holdHeader), so it cannot be completed; "
+                + "send the content to an upload that continues such a hold"
         case .coordinatorDown(let id):
             "the server that coordinates upload \(id) is down; the upload waits for it until its "
                 + "lease expires, so retry later"

@@ -419,6 +419,7 @@ paths:
         - {name: Upload-Dataset, in: header, description: 'The id of GET /catalog/NAME. The upload writes to that dataset even after a rename, and fails if it was removed. POST /add takes it too', schema: {type: integer, minimum: 1}}
         - {name: Upload-New-Terms, in: header, description: 'An upload that joins or continues one with the same name inherits its dataset, its policy and its admission. With ?1, it takes only the shards', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Piped, in: header, description: '?1 if the content comes from a pipe, so that a length of zero is not deliberate. POST /add takes it too', schema: {enum: ['?0', '?1']}}
+        - {name: Upload-Holds-Base, in: header, description: '?1 opens an upload that cannot be completed, and keeps its base for the upload that continues it, even if that version is deleted. It requires format=car and base', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Blocks, in: header, description: 'About how many blocks the streams of this upload will send. Upload-Warning in the response says if the server lacks the scratch space to commit them', schema: {type: integer, minimum: 0}}
         - {name: Upload-Joins, in: header, description: 'ID of an open upload of the same owner. The new upload is a stream of it, and takes a CAR without a root. Completing a stream seals its shards, which the upload that continues the joined one takes over', schema: {type: string}}
         - {name: Idempotency-Key, in: header, description: Repeating a request with the same key and token returns the same upload, schema: {type: string, minLength: 1, maxLength: 256}}
@@ -1549,6 +1550,7 @@ paths:
     parameters: &base
       - {name: base, in: path, required: true, description: 'A root CID, NAME, NAME@7 or NAME@TAG', schema: {type: string}}
       - {name: own, in: query, description: "Select only the caller's own dataset with exactly this name", schema: {type: boolean, default: false}}
+      - {name: upload, in: query, description: 'The ID of an upload that holds this root with Upload-Holds-Base', schema: {type: string}}
       - *owner
     get:
       tags: [uploads]
