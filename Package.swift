@@ -565,7 +565,7 @@ let package = Package(
                 "ClusterCore", "EditService", "EtcdClient", "EtcdSupervisor", "Importer",
                 "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset", "Recovery",
                 "ShardPlanner", "S3Protocol", "S3Server", "ShardReading", "Spill", "UploadService",
-                "ingestd",
+                "IngestClient", "ingestd",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),

@@ -3,6 +3,7 @@
 SOURCE_SEEDS sets the number of seeds, of which the first is --seed.
 """
 
+import concurrent.futures
 import contextlib
 import os
 import random
@@ -14,11 +15,12 @@ import threading
 from calls import call
 from catalog import mark
 from cli.checks_resume_client import CountingProxy
-from client import INTERRUPTED, REFUSED, Client
+from client import DONE, INTERRUPTED, PARTIAL, REFUSED, Client
 from cluster import MIB, Cluster
 from daemon import CheckFailed, eventually, expect
 from forms import Entry, add, random_bytes
-from uploads.sources import KINDS, PROFILE
+from uploads.losses import LossyProxy, is_write
+from uploads.sources import KINDS, PROFILE, tar
 
 CLIENT_FAULTS = ['interrupt', 'kill', 'kill and change', 'kill after the commit']
 FAULTS = ['none', 'cut', 'lost response', 'restart', 'lost server', *CLIENT_FAULTS]
@@ -225,23 +227,169 @@ def every_source_ends_as_a_multipart_upload_does(bench):
     bench.note = f'{count} seeds'
 
 
+class Pipe:
+    """One upload from a pipe. Its base is a version with the first part of the content."""
+
+    # The words, with the path that then has the content.
+    COMMANDS = {
+        'add': ('add --name {} -', ''),
+        'put': ('put - {}/f', '/f'),
+        'tar': ('add --name {} --format tar -', '/f'),
+        'car': ('put --format car - {}', '/f'),
+        'command': ('put --stdin-from-command {}/f -- cat', '/f'),
+    }
+    # New MiB: without streams, and with them.
+    SMALL, STREAMED = 2, 34
+
+    def __init__(self, bench, daemon, command, size, *, has_base=True, **options):
+        self.daemon, self.client, self.options = daemon, Client(bench, daemon.api), options
+        self.name = f'{command}-{size}' + '-based' * has_base
+        words, self.path = self.COMMANDS[command]
+        self.words = words.format(self.name).split()
+        self.old = random_bytes(f'{self.name} old', UNCHANGED_MIB * MIB)
+        self.content = self.old + random_bytes(f'{self.name} new', size * MIB)
+        self.input = tar({'f': self.content}) if command == 'tar' else self.content
+        if command == 'car':
+            root = self.store(self.content)
+            self.input = daemon.api.get(f'/ipfs/{root}?format=car').body
+            self.remove()
+        self.base = self.store(self.old) if has_base else None
+
+    def store(self, content):
+        """Adds a version, and returns its root."""
+        wrap = {'wrap-with-directory': 'true'} if self.path else {}
+        entries = [Entry('f', content)]
+        return add(self.daemon.api, entries, name=self.name, profile=PROFILE, **wrap, **self.options).root
+
+    def run(self, address=None, midway=lambda: None, after=-MIB // 2):
+        """Calls `midway` at the offset `after` of the input."""
+        command = self.client.start(*self.words, address=address, stdin=subprocess.PIPE)
+        # The client's exit status says why it has stopped reading.
+        with contextlib.suppress(BrokenPipeError):
+            # The pipes hold less than this, so the client has chosen its base.
+            command.process.stdin.write(self.input[:after])
+            command.process.stdin.flush()
+            midway()
+            command.process.stdin.write(self.input[after:])
+        command.end()
+
+    def expect_stored(self, version):
+        numbers = [line['version'] for line in self.daemon.api.get_lines(f'/catalog/{self.name}/versions')]
+        expect(numbers[0] == version, 'the versions of %s are %s', self.name, numbers)
+        self.daemon.expect_reads(self.name + self.path, self.content)
+
+    def remove(self):
+        call(self.daemon.api, 'DELETE', f'/catalog/{self.name}', keep_for='none')
+
+
+@mark('ci')
+def a_pipe_survives_the_loss_of_each_response(bench):
+    kinds = [(Pipe.SMALL, False), (Pipe.SMALL, True), (Pipe.STREAMED, True)]
+    cases = [(command, *kind) for kind in kinds for command in Pipe.COMMANDS] + [('put', Pipe.STREAMED, False)]
+
+    def check(command, size, has_base):
+        pipe = Pipe(bench, daemon, command, size, has_base=has_base)
+        with LossyProxy(daemon.api) as proxy:
+            pipe.run(proxy.api.url)
+        expect(bool(proxy.lost_seal_count) == (size == Pipe.STREAMED), '%s has other streams', pipe.name)
+        pipe.expect_stored(version=1 + has_base)
+        pipe.remove()
+
+    # The clients spend most of their time waiting to retry.
+    with bench.daemon() as daemon, concurrent.futures.ThreadPoolExecutor(8) as pool:
+        for run in [pool.submit(check, *case) for case in cases]:
+            run.result()
+        daemon.expect_empty()
+
+
+@mark('ci')
+def a_pipe_survives_a_restart_after_each_write(bench):
+    """The writes include the seals of its streams. Its base is deleted too, so the hold must outlast the restarts."""
+    with bench.daemon() as daemon:
+        listen = f'{daemon.api.host}:{daemon.api.port}'
+
+        def restart():
+            daemon.kill()
+            daemon.start(listen)
+
+        def delete_base():
+            pipe.store(b'other')
+            unpin(pipe)
+
+        pipe = Pipe(bench, daemon, 'command', Pipe.STREAMED)
+        with LossyProxy(daemon.api, is_write, restart) as proxy:
+            # No write, and thus no restart, is in progress at this offset.
+            pipe.run(proxy.api.url, delete_base, after=len(pipe.old))
+        expect(proxy.lost_seal_count, 'the pipe has no streams')
+        pipe.expect_stored(version=3)
+        daemon.expect_agreement()
+
+
+def prune(pipe):
+    pipe.client.run('prune', pipe.name, '--keep-last', 1, '--now')
+
+
+def apply_retention(pipe):
+    pipe.client.run('dataset', 'set', pipe.name, '--keep-last', 1, '--keep-for', '1s')
+    eventually(lambda: pipe.daemon.api.get(f'/bases/{pipe.base}').status == 404, 'retention keeps the base')
+
+
+def unpin(pipe):
+    pipe.client.run('pin', 'rm', '--now', f'{pipe.name}@1')
+
+
+def remove_restorably(pipe):
+    pipe.client.run('pin', 'rm', f'{pipe.name}@1')
+
+
 @mark('ci')
 def a_pipe_outlives_the_removal_of_its_base(bench):
     """It has not sent the blocks of the base, and cannot read them again."""
-    old = random_bytes('old', 3 * MIB)
+    cases = [
+        ('put', Pipe.SMALL, prune), ('add', Pipe.STREAMED, prune), ('tar', Pipe.SMALL, apply_retention),
+        ('command', Pipe.STREAMED, apply_retention), ('car', Pipe.SMALL, unpin), ('add', Pipe.SMALL, remove_restorably),
+    ]
+
+    def check(command, size, removal):
+        def midway():
+            pipe.store(pipe.old[:MIB])
+            removal(pipe)
+            pipe.client.run('compact', '--all', status=(DONE, PARTIAL))
+
+        pipe = Pipe(bench, daemon, command, size)
+        pipe.run(midway=midway)
+        prune(pipe)
+        pipe.client.run('compact', '--all')
+        pipe.expect_stored(version=3)
+        pipe.remove()
+
     with bench.daemon() as daemon:
-        add(daemon.api, [Entry('f', old)], name='set', profile=PROFILE)
-        command = Client(bench, daemon.api).start('add', '-Q', '--name', 'set', '-', stdin=subprocess.PIPE)
-        # The pipe holds less than this, so the client has chosen its base.
-        command.process.stdin.write(old)
-        command.process.stdin.flush()
-        add(daemon.api, [Entry('f', b'other')], name='set', profile=PROFILE)
-        call(daemon.api, 'DELETE', '/catalog/set/versions/1')
-        command.process.stdin.write(b'more')
-        command.end()
-        call(daemon.api, 'DELETE', '/catalog/set/versions/1', keep_for='none')
-        daemon.expect_agreement()
-        daemon.expect_reads('set', old + b'more')
+        for case in cases:
+            check(*case)
+        daemon.expect_empty()
 
 
-CHECKS = [every_source_ends_as_a_multipart_upload_does, a_pipe_outlives_the_removal_of_its_base]
+@mark('ci')
+def another_server_commits_a_pipe_whose_base_is_deleted(bench):
+    """The server that has opened the hold is lost, with its journal."""
+    with Cluster(bench, arguments=['--grace-period', '1h']) as cluster:
+        first, second, _ = cluster.peers
+
+        def midway():
+            pipe.store(b'other')
+            unpin(pipe)
+            first.kill()
+
+        pipe = Pipe(bench, second, 'put', Pipe.SMALL, replication=2)
+        pipe.run(f'{first.api.url},{second.api.url}', midway)
+        pipe.expect_stored(version=3)
+        cluster.start()
+
+
+CHECKS = [
+    every_source_ends_as_a_multipart_upload_does,
+    a_pipe_survives_the_loss_of_each_response,
+    a_pipe_survives_a_restart_after_each_write,
+    a_pipe_outlives_the_removal_of_its_base,
+    another_server_commits_a_pipe_whose_base_is_deleted,
+]
