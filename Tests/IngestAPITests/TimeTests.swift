@@ -72,7 +72,7 @@ struct GoDurationTests {
     }
 
     @Test(arguments: [
-        "", "soon", "1", "1y", "s", ".s", "1h-1m", "9223372037s", "99999999999999999999h", "1 1s",
+        "", "soon", "1", "1x", "s", ".s", "1h-1m", "9223372037s", "99999999999999999999h", "1 1s",
         "--1s", "1e3s", "+", "1H", "٣s",
     ])
     func otherTextIsNoSpan(text: String) {

@@ -20,9 +20,10 @@ struct ConfigurationReferenceTests {
 
         - **Sizes** take a fraction and a case-insensitive unit: `500G`, `2GiB`, `1.5 TB`. `GB` is decimal; `G` and `GiB` are
           binary. The same syntax applies to flags and URL parameters.
-        - **Durations** combine `ms`, `s`, `m`, `h`, `d` and `w`: `7d`, `1h30m`. In settings, a plain number means seconds,
-          and gets a warning if that is improbable. An `audit.retention` without a unit deletes no entry.
-          Timers range from `50ms` to `1h`.
+        - **Durations** combine `ms`, `s`, `min` or `m`, `h`, `d`, `w`, `mo` (31 days) and `y` (365.25 days, rounded up to whole
+          days): `7d`, `1h30min`. One after which data is deleted refuses `m`, which other programs read as months. In settings,
+          a plain number means seconds, and gets a warning if that is improbable. An `audit.retention` without a unit deletes no
+          entry. Timers range from `50ms` to `1h`.
         - **Files** may be UTF-8, or UTF-16 with a byte order mark, and may have any line ending.
 
         """

@@ -104,4 +104,30 @@ import Testing
             #expect(try await api.versionNumbers(of: "d") == [2])
         }
     }
+
+    @Test(arguments: [
+        "POST /catalog/d?keep-within=", "POST /catalog/d?keep-for=", "POST /catalog/d?lock-for=",
+        "POST /catalog/d/prune?keep-within=", "POST /catalog/d/prune?keep-last=1&keep-for=",
+        "DELETE /catalog/d?keep-for=", "DELETE /pins/d?keep-for=",
+        "PUT /catalog/d/versions/1/lock?for=", "POST /pins/d?update=true&expire-in=",
+    ])
+    func aDurationThatDecidesADeletionRefusesTheUnitM(request: String) async throws {
+        try await InProcessAPI.run { api in
+            try await api.addVersions("1", "2", to: "d")
+            let words = request.split(separator: " ").map(String.init)
+            let method = try #require(HTTPRequest.Method(words[0]))
+            let refused = try await api.send(method, words[1] + "6m")
+            #expect(refused.isProblem(.badParameter) && refused.text.contains("mo for months"))
+            try await api.perform(method, words[1] + "6mo")
+        }
+    }
+
+    @Test func anEmptyRuleIsRefused() async throws {
+        try await InProcessAPI.run { api in
+            try await api.addVersions("1", "2", to: "d")
+            let reply = try await api.send(.post, "/catalog/d/prune?keep-last=1&keep-within=")
+            #expect(reply.isProblem(.badParameter))
+            #expect(try await api.versionNumbers(of: "d") == [2, 1])
+        }
+    }
 }

@@ -56,4 +56,11 @@ struct TypedFileTests {
         let tokens = try AccessTokens.parse(Array(text.utf8), path: "tokens").tokens
         #expect(tokens.map(\.quotaByteCount) == [1500])
     }
+
+    @Test(arguments: ["api.keep-for", "api.upload-lease", "audit.retention", "s3.multipart-expiry"])
+    func aSettingThatDecidesADeletionRefusesTheUnitM(name: String) throws {
+        let setting = try #require(Setting.all.first { $0.name == name })
+        #expect(setting.parseDuration("6m") == nil)
+        #expect(setting.parseDuration("6min") == .seconds(360))
+    }
 }

@@ -85,6 +85,6 @@ struct AuthorizedImport: Sendable {
 
 extension ImportParameters {
     package init(_ job: ImportJob) throws {
-        try self.init(parsing: QueryString.parse(job.request.parameters), now: .zero)
+        try self.init(parsing: QueryString.parse(stored: job.request.parameters), now: .zero)
     }
 }

@@ -17,9 +17,13 @@ package struct RetentionParameters: Equatable, Sendable {
     }
 
     init(_ reader: inout ParameterReader) throws(ParameterError) {
+        // An unset shell variable must not drop a rule.
+        for name in Self.names where reader.isEmpty(name) {
+            throw .invalid(name: name, value: "", expected: "a value, or 0 to turn the rule off")
+        }
         let range = 0...Int(Int32.max)
         last = try reader.number("keep-last", in: range)
-        within = try reader.milliseconds("keep-within", off: "0")
+        within = try reader.retentionMilliseconds("keep-within", off: "0")
         hourly = try reader.number("keep-hourly", in: range)
         daily = try reader.number("keep-daily", in: range)
         weekly = try reader.number("keep-weekly", in: range)
@@ -29,16 +33,23 @@ package struct RetentionParameters: Equatable, Sendable {
 
 extension ParameterReader {
     /// A duration of at least a second, or 0 for the word that turns the setting off.
-    fileprivate mutating func milliseconds(_ name: String, off: String) throws(ParameterError)
-        -> Int?
-    {
+    fileprivate mutating func milliseconds(
+        _ name: String, off: String, syntax: String = "a duration such as 10m",
+        parse: (String) -> Duration? = GoDuration.parse
+    ) throws(ParameterError) -> Int? {
         guard let text = try text(name) else { return nil }
         if text == off { return 0 }
-        guard let duration = GoDuration.parse(text), duration >= .seconds(1) else {
-            throw .invalid(
-                name: name, value: text, expected: "\(off), or a duration from 1s, such as 10m")
+        guard let duration = parse(text), duration >= .seconds(1) else {
+            throw .invalid(name: name, value: text, expected: "\(syntax), from 1s, or \(off)")
         }
         return Int(duration / .milliseconds(1))
+    }
+
+    fileprivate mutating func retentionMilliseconds(_ name: String, off: String)
+        throws(ParameterError) -> Int?
+    {
+        try milliseconds(
+            name, off: off, syntax: RetentionPeriod.syntax, parse: RetentionPeriod.parse)
     }
 }
 
@@ -77,7 +88,7 @@ package struct DatasetParameters: Equatable, Sendable {
         compress = try reader.flag("compress")
         retention = try RetentionParameters(&reader)
         autoCommitDelay = try reader.milliseconds("auto-commit", off: "off")
-        undoWindow = try reader.milliseconds("keep-for", off: "default")
+        undoWindow = try reader.retentionMilliseconds("keep-for", off: "default")
         lockFor = try reader.text("lock-for")
         let mode = try reader.text("retention")
         try reader.finish(known: Self.ownNames + Self.pinNames)

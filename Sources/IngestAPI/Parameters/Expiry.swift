@@ -4,11 +4,18 @@ package enum Expiry: Equatable, Sendable {
     /// Counted from when it begins: that of a pin is when its upload is complete.
     case after(Duration)
 
+    /// What expires. The expiry of a pin deletes data.
+    enum Subject {
+        case pin, token
+    }
+
     /// Reads `expire-at` or `expire-in`.
     ///
     /// - Parameter now: What has to be before the end.
     /// - Returns: `nil` for what stays.
-    init?(_ reader: inout ParameterReader, now: WallTime) throws(ParameterError) {
+    init?(of subject: Subject, _ reader: inout ParameterReader, now: WallTime)
+        throws(ParameterError)
+    {
         let at = try reader.text("expire-at")
         let span = try reader.text("expire-in")
         if at != nil && span != nil {
@@ -29,12 +36,11 @@ package enum Expiry: Equatable, Sendable {
             return
         }
         guard let span else { return nil }
-        guard let duration = GoDuration.parse(span), duration >= .seconds(1),
-            now.adding(duration) != nil
-        else {
+        let duration =
+            subject == .pin ? RetentionPeriod.parseAllowingGoMinutes(span) : GoDuration.parse(span)
+        guard let duration, duration >= .seconds(1), now.adding(duration) != nil else {
             throw .invalid(
-                name: "expire-in", value: span,
-                expected: "a duration of at least one second, such as 7d or 1h30m")
+                name: "expire-in", value: span, expected: "\(RetentionPeriod.syntax), from 1s")
         }
         self = .after(duration)
     }
@@ -52,6 +58,18 @@ package enum Expiry: Equatable, Sendable {
         switch self {
         case .at(let time): time
         case .after(let span): start.adding(span)
+        }
+    }
+}
+
+extension QueryString {
+    /// Parses a query that an import has stored. Releases up to 0.10.0 accepted the unit `m` in
+    /// `expire-in`, as minutes.
+    package static func parse(stored text: String) throws(ParameterError) -> [QueryItem] {
+        try parse(text).map { item in
+            guard item.name == "expire-in", let lifetime = item.value.flatMap(GoDuration.parse)
+            else { return item }
+            return Expiry.after(lifetime).queryItem
         }
     }
 }

@@ -1,10 +1,14 @@
-/// Spans of time as Go writes them: `90s`, `1h30m`, `1.5h`, `-2ms`, `0`. Days (`7d`), weeks (`2w`)
-/// and spaces around units are also accepted.
+/// Durations as Go writes them: `90s`, `1h30m`, `1.5h`, `-2ms`, `0`. The units `min`, `d`, `w`, `mo`
+/// and `y`, and spaces around units, are also accepted.
+///
+/// Months and years are never shorter than those of the calendar: a month has 31 days, and years
+/// have 365.25 days each, rounded up to whole days.
 package enum GoDuration {
-    private static let nanosecondsPerUnit: [(unit: String, nanoseconds: Int64)] = [
-        ("ns", 1), ("us", 1000), ("µs", 1000), ("μs", 1000), ("ms", 1_000_000),
-        ("s", 1_000_000_000), ("m", 60_000_000_000), ("h", 3_600_000_000_000),
-        ("d", 86_400_000_000_000), ("w", 604_800_000_000_000),
+    private static let day: Int64 = 86_400_000_000_000
+    private static let nanosecondsPerUnit: [Substring: Int64] = [
+        "ns": 1, "us": 1000, "µs": 1000, "μs": 1000, "ms": 1_000_000, "s": 1_000_000_000,
+        "m": 60_000_000_000, "min": 60_000_000_000, "h": 3_600_000_000_000,
+        "d": day, "w": 7 * day, "mo": 31 * day, "y": 365 * day + day / 4,
     ]
 
     /// Returns nil for invalid text and beyond 64 bits of
@@ -15,15 +19,16 @@ package enum GoDuration {
         if let sign = rest.first, sign == "-" || sign == "+" { rest.removeFirst() }
         if rest == "0" { return .zero }
         guard !rest.isEmpty else { return nil }
-        var total: Int64 = 0
+        var total: Int128 = 0
         while !rest.isEmpty {
-            guard let part = takePart(&rest) else { return nil }
-            let (sum, overflow) = total.addingReportingOverflow(part)
-            guard !overflow else { return nil }
-            total = sum
+            guard let part = takePart(&rest), total + part <= Int64.max else { return nil }
+            total += part
         }
-        return .nanoseconds(isNegative ? -total : total)
+        return .nanoseconds(Int64(isNegative ? -total : total))
     }
+
+    /// The units of a duration, in the order in which they are written.
+    static func units(in text: String) -> [Substring] { text.split { !$0.isLetter } }
 
     /// A text that is read as the same span.
     ///
@@ -33,7 +38,7 @@ package enum GoDuration {
         return "\(seconds * 1_000_000_000 + attoseconds / 1_000_000_000)ns"
     }
 
-    private static func takePart(_ rest: inout Substring) -> Int64? {
+    private static func takePart(_ rest: inout Substring) -> Int128? {
         let whole = takeDigits(&rest)
         var fraction = Substring()
         if rest.first == "." {
@@ -45,14 +50,11 @@ package enum GoDuration {
         }
         rest = rest.drop(while: \.isWhitespace)
         let unit = rest.prefix(while: \.isLetter)
-        guard let scale = nanosecondsPerUnit.first(where: { $0.unit == unit })?.nanoseconds else {
-            return nil
-        }
+        guard let scale = nanosecondsPerUnit[unit] else { return nil }
         rest = rest.dropFirst(unit.count).drop(while: \.isWhitespace)
-        let (product, overflow) = (Int64(whole) ?? 0).multipliedReportingOverflow(by: scale)
-        guard !overflow else { return nil }
-        let (sum, isTooLong) = product.addingReportingOverflow(part(fraction, of: scale))
-        return isTooLong ? nil : sum
+        let exact = (Int128(whole) ?? 0) * Int128(scale) + Int128(part(fraction, of: scale))
+        let step = unit == "y" ? Int128(day) : 1
+        return (exact + step - 1) / step * step
     }
 
     private static func takeDigits(_ rest: inout Substring) -> Substring {

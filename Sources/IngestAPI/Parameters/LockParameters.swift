@@ -40,13 +40,10 @@ package struct LockParameters: Equatable, Sendable {
     private static func duration(_ text: String, name: String, limit: Duration)
         throws(ParameterError) -> Duration
     {
-        guard let duration = GoDuration.parse(text), duration >= .seconds(1), duration <= limit
+        guard let duration = RetentionPeriod.parse(text), duration >= .seconds(1), duration <= limit
         else {
-            let seconds = limit.components.seconds
-            let longest = seconds % 86_400 == 0 ? "\(seconds / 86_400)d" : "\(seconds)s"
-            throw .invalid(
-                name: name, value: text,
-                expected: "a duration such as 30d, from 1s to \(longest) (locks.max)")
+            let range = "from 1s to \(RetentionPeriod.text(limit)) (locks.max)"
+            throw .invalid(name: name, value: text, expected: "\(RetentionPeriod.syntax), \(range)")
         }
         return duration
     }

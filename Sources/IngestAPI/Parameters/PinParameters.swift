@@ -65,7 +65,7 @@ package struct PinParameters: Equatable, Sendable {
         requestedShardByteLimit = try reader.size("shard-size", in: 1...Int.max)
         compress = try reader.flag("compress")
         userAllocations = try Self.userAllocations(&reader)
-        expiry = try Expiry(&reader, now: now)
+        expiry = try Expiry(of: .pin, &reader, now: now)
         metadata = try Self.metadata(&reader)
         origins = try Self.origins(&reader)
         version = try VersionParameters(&reader, name: name)

@@ -15,7 +15,7 @@ package struct RotationParameters: Equatable, Sendable {
                 name: "overlap", value: overlap, expected: "a duration such as 0s, 1h or 7d")
         }
         overlapEnd = end
-        expireAt = try Expiry(&reader, now: now)?.end(ofBeginning: now)
+        expireAt = try Expiry(of: .token, &reader, now: now)?.end(ofBeginning: now)
         try reader.finish(known: ["overlap", "expire-at", "expire-in"])
     }
 }

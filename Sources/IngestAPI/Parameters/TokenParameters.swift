@@ -40,7 +40,7 @@ package struct TokenParameters: Equatable, Sendable {
             throw .contradiction(
                 "read-dataset", "these scopes", advice: "a read-only pattern needs the scope read")
         }
-        expireAt = try Expiry(&reader, now: now)?.end(ofBeginning: now)
+        expireAt = try Expiry(of: .token, &reader, now: now)?.end(ofBeginning: now)
         removesQuota = reader.take("quota", ifValueIs: Self.noQuota)
         quota = try reader.size("quota", in: 0...Int.max)
         sources = try Self.sources(

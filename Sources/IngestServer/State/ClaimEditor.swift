@@ -52,10 +52,10 @@ struct ClaimEditor: Sendable {
         }
         let text = item.value ?? ""
         if text == KeepFor.immediate { return nil }
-        guard let window = GoDuration.parse(text), window > .zero else {
+        guard let window = RetentionPeriod.parse(text), window > .zero else {
             throw Problem(
                 .badParameter,
-                "keep-for '\(text.prefix(40))' is not a duration such as 30m or 7d, or 'none'")
+                "keep-for '\(text.prefix(40))' is not \(RetentionPeriod.syntax), or 'none'")
         }
         return window
     }
@@ -67,7 +67,7 @@ struct ClaimEditor: Sendable {
         guard let window else { return nil }
         let now = try await clock.synchronizeClusterTime().millisecondsSinceEpoch
         guard let end = WallTime(milliseconds: now).adding(window) else {
-            throw Problem(.badParameter, "keep-for is too long; use a duration such as 30m or 7d")
+            throw Problem(.badParameter, "keep-for is too long; use a duration such as 12h or 7d")
         }
         try checkUndoWindow(window, for: token)
         return LogTime(end)

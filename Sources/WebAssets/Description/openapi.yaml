@@ -68,7 +68,7 @@ paths:
         - &addShardSize {name: shard-size, in: query, description: 'Upper limit on the total block size of a shard, in bytes or with a unit, e.g. 1GiB. Default: the dataset''s, or the setting cluster.shard-size', schema: {type: [integer, string], minimum: 1}}
         - &addUserAllocations {name: user-allocations, in: query, description: 'Comma-separated peer IDs; replicas are stored only on these peers', schema: {type: string}}
         - &addExpireAt {name: expire-at, in: query, schema: {type: string, format: date-time}}
-        - &addExpireIn {name: expire-in, in: query, description: 'Pin lifetime from the completion of the upload, e.g. 72h or 1h30m', schema: {type: string}}
+        - &addExpireIn {name: expire-in, in: query, description: 'Pin lifetime from the completion of the upload, e.g. 90min, 72h or 6mo', schema: {type: string}}
         - &addCidVersion {name: cid-version, in: query, schema: {type: integer, minimum: 0, maximum: 1}}
         - &addRawLeaves {name: raw-leaves, in: query, schema: {type: boolean}}
         - &addHash {name: hash, in: query, schema: {type: string, examples: [sha2-256, blake3]}}
@@ -1021,7 +1021,7 @@ paths:
         - {name: shard-size, in: query, description: 'For later versions; 0 stores a single shard', schema: {type: [integer, string], minimum: 0}}
         - {name: unset, in: query, description: 'Options to clear: user-allocations or meta-KEY', schema: {type: array, items: {type: string}}}
         - &keepLast {name: keep-last, in: query, description: 'Keep this many of the newest versions', schema: {type: integer, minimum: 0}}
-        - &keepWithin {name: keep-within, in: query, description: 'Keep all versions of this time before the newest one, such as 12h, or 0', schema: {type: string}}
+        - &keepWithin {name: keep-within, in: query, description: 'Keep all versions of this time before the newest one, such as 90min, 12h, 30d, 6mo or 1y, or 0. The unit m is refused', schema: {type: string}}
         - &keepHourly {name: keep-hourly, in: query, description: 'Keep the newest version of this many hours that have one', schema: {type: integer, minimum: 0}}
         - &keepDaily {name: keep-daily, in: query, description: 'Keep the newest version of this many days that have one', schema: {type: integer, minimum: 0}}
         - &keepWeekly {name: keep-weekly, in: query, description: 'Likewise for weeks', schema: {type: integer, minimum: 0}}

@@ -25,9 +25,6 @@ extension DatasetCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            _ = try removal.keepFor.map {
-                try FlagValue.duration($0, flag: "--keep-for", allowsZero: false)
-            }
             try await service.withClient { client in
                 let removed = try await remove(client)
                 for version in removed {

@@ -8,8 +8,8 @@ struct RetentionFlags: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "Keep all versions of this time before the newest one, e.g. 12h.", valueName: "duration"
-        ))
+            "Keep all versions of this time before the newest one, e.g. 90min, 12h, 30d, 6mo or 1y.",
+            valueName: "duration"))
     var keepWithin: String?
 
     @Option(

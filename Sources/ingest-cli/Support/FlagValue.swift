@@ -39,10 +39,8 @@ enum FlagValue {
         return duration
     }
 
-    /// A duration as a flag takes it, in the largest unit that divides it.
+    /// A retention period of a JSON document, as a flag takes it.
     static func text(ofSeconds seconds: Double) -> String {
-        let units = [("d", 86_400), ("h", 3_600), ("m", 60)]
-        let (unit, length) = units.first { Int(seconds).isMultiple(of: $0.1) } ?? ("s", 1)
-        return "\(Int(seconds) / length)\(unit)"
+        RetentionPeriod.text(.milliseconds(Int((seconds * 1000).rounded())))
     }
 }

@@ -40,7 +40,6 @@ struct PruneCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        _ = try removal.keepFor.map { try FlagValue.duration($0, flag: "--keep-for") }
         let dataset = try DatasetAddress(nonEmpty: name, owner: rootOptions.owner)
         try await service.withClient { try await prune(dataset, $0) }
     }

@@ -71,5 +71,6 @@ extension Setting {
             """)
     static let s3MultipartExpiry = Setting(
         name: "s3.multipart-expiry", defaultValue: "168h", comparedAs: .duration,
+        isRetentionPeriod: true,
         help: "Abort a multipart upload that receives no part for this long.")
 }

@@ -7,6 +7,8 @@ struct Setting: Sendable {
     var previousDefault: String?
     /// Set if the setting concerns the whole cluster, so that `health` reports peers that disagree.
     var comparedAs: Comparison?
+    /// Whether data is deleted after this duration, which is then a `RetentionPeriod`.
+    var isRetentionPeriod = false
     /// What it does, its unit and its range; one or more lines for the file.
     let help: String
 
@@ -58,7 +60,7 @@ struct Setting: Sendable {
         name: "api.idle-timeout", defaultValue: "300s",
         help: "Close a connection when the client sends or reads nothing for this long.")
     static let uploadLease = Setting(
-        name: "api.upload-lease", defaultValue: "168h",
+        name: "api.upload-lease", defaultValue: "168h", isRetentionPeriod: true,
         help:
             "Abort a resumable upload, or discard a temporary draft, that receives no data for this long."
     )
@@ -76,6 +78,7 @@ struct Setting: Sendable {
             """)
     static let defaultUndoWindow = Setting(
         name: "api.keep-for", defaultValue: "24h", previousDefault: "", comparedAs: .duration,
+        isRetentionPeriod: true,
         help: """
             Undo window of an HTTP removal that has no keep-for parameter.
             none or empty: such a removal deletes immediately.
@@ -265,6 +268,7 @@ struct Setting: Sendable {
         help: "Interval between scrubs of all local shards.")
     static let auditRetention = Setting(
         name: "audit.retention", defaultValue: "400d", comparedAs: .duration,
+        isRetentionPeriod: true,
         help: "How long this server keeps audit entries.")
     static let lockLimit = Setting(
         name: "locks.max", defaultValue: "3653d", comparedAs: .duration,

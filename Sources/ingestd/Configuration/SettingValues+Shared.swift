@@ -12,7 +12,7 @@ extension SettingValues {
     func shared() throws -> [String: String] {
         var shared: [String: String] = [:]
         for setting in Setting.all {
-            shared[setting.name] = setting.comparedAs?.normalize(text(setting))
+            shared[setting.name] = setting.normalize(text(setting))
         }
         // It has no effect beside an erasure code.
         if try erasure() != nil { shared[Setting.copies.name] = nil }
@@ -20,21 +20,23 @@ extension SettingValues {
     }
 }
 
-extension Setting.Comparison {
+extension Setting {
     /// A value that does not parse, such as an empty one or `auto`, is compared as a word.
-    fileprivate func normalize(_ value: String) -> String {
+    fileprivate func normalize(_ value: String) -> String? {
         let word = TextFile.trimmed(value).lowercased()
-        switch self {
+        switch comparedAs {
+        case nil: return nil
         case .text: return value
         case .flag: return word
         case .number: return Int(word)?.description ?? word
-        case .duration: return SettingValues.parseDuration(word).map(Self.text(of:)) ?? word
+        case .duration: return parseDuration(word).map(text(of:)) ?? word
         case .erasureCode: return (try? ErasureParameters(parsing: word))?.description ?? word
         }
     }
 
     /// In the largest unit that loses nothing.
-    private static func text(of duration: Duration) -> String {
+    private func text(of duration: Duration) -> String {
+        if isRetentionPeriod { return RetentionPeriod.text(duration) }
         let (seconds, attoseconds) = duration.components
         let units: [(name: String, seconds: Int64)] = [
             ("d", 86_400), ("h", 3600), ("m", 60), ("s", 1),

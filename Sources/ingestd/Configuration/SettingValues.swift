@@ -99,18 +99,15 @@ struct SettingValues {
 
     func duration(_ setting: Setting, in range: ClosedRange<Duration>) throws -> Duration {
         let given = text(setting)
-        guard let duration = Self.parseDuration(given), range.contains(duration) else {
+        guard let duration = setting.parseDuration(given), range.contains(duration) else {
+            let syntax =
+                setting.isRetentionPeriod
+                ? RetentionPeriod.syntax : "a duration such as 90s, 1h30m or 7d"
+            let bounds = [range.lowerBound, range.upperBound].map(RetentionPeriod.text)
             throw ConfigurationError.value(
-                setting, given: given,
-                allowed: "a duration such as 90s, 1h30m or 7d, from \(range.lowerBound) "
-                    + "to \(range.upperBound)")
+                setting, given: given, allowed: "\(syntax), from \(bounds[0]) to \(bounds[1])")
         }
         return duration
-    }
-
-    /// A number without a unit is in seconds.
-    static func parseDuration(_ text: String) -> Duration? {
-        GoDuration.parse(UInt(text) == nil ? text : text + "s")
     }
 
     /// Names the durations without a unit that were probably not meant as seconds.
@@ -157,5 +154,13 @@ struct SettingValues {
         }
         let host = given[..<colon].filter { $0 != "[" && $0 != "]" }
         return (host.isEmpty ? "0.0.0.0" : host, Int(port))
+    }
+}
+
+extension Setting {
+    /// A number without a unit is in seconds.
+    func parseDuration(_ given: String) -> Duration? {
+        let text = UInt(given) == nil ? given : given + "s"
+        return isRetentionPeriod ? RetentionPeriod.parse(text) : GoDuration.parse(text)
     }
 }

@@ -142,7 +142,7 @@ def an_import_without_changes_protects_the_version_as_an_add_does(bench):
         client = Importer(bench, daemon)
         client.job('s3://b/', 'data')
         client.run('pin', 'update', 'data', '--expire-in', '1h')
-        client.run('dataset', 'set', 'data', '--lock-for', '1m')
+        client.run('dataset', 'set', 'data', '--lock-for', '1min')
         expect_fields(client.job('s3://b/', 'data'), version=1, changed=False, objects=0)
         client.run('dataset', 'rm', 'data@1', status=REFUSED)
         version = client.run('versions', '--enc=json', 'data')[0]

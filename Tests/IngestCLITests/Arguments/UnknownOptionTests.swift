@@ -45,4 +45,8 @@ struct UnknownOptionTests {
     func otherMistakesKeepTheirMessage(line: String) {
         #expect(message(line) == nil)
     }
+
+    @Test func aMuchShorterRetentionRuleIsNotSuggested() {
+        #expect(message("prune d --keep-yearly 3")?.hasSuffix("lists the options") == true)
+    }
 }
