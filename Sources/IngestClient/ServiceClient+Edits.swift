@@ -76,12 +76,11 @@ extension ServiceClient {
         }
     }
 
-    /// - Parameter draft: `nil` means the default draft.
-    package func discardDraft(_ draft: String?, of dataset: DatasetAddress) async throws
+    package func discardDraft(_ draft: String, of dataset: DatasetAddress) async throws
         -> DraftDocument
     {
         let seen = try await selectDraft(draft, of: dataset)
-        let request = request(.DELETE, APIPath.drafts, Self.items(seen.name, of: dataset))
+        let request = request(.DELETE, APIPath.drafts, Self.items(draft, of: dataset))
         return try decoded(try await call(request.expecting(seen.id)).bytes)
     }
 

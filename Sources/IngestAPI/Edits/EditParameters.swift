@@ -206,7 +206,7 @@ package struct DraftParameters: Equatable, Sendable {
     /// `nil` only for a list, which then has the drafts of all datasets.
     package let name: String?
     package let owner: String?
-    /// `nil` means the dataset's only draft.
+    /// `nil` means the dataset's only draft. A discard always has one.
     package let draft: String?
     /// A discard fails unless `draft` has this ID.
     package let draftIdentity: Int?
@@ -227,6 +227,7 @@ package struct DraftParameters: Equatable, Sendable {
         owner = try reader.text("owner")
         // An internal draft that has lost data blocks its bucket until it is discarded.
         draft = try reader.draftName(allowingInternal: kind == .discard)
+        if kind == .discard, draft == nil { throw .missing(name: "draft") }
         draftIdentity = try reader.draftIdentity(draft)
         after = try reader.text("after")
         limit = try reader.number("limit", in: 1...Self.pageLimit) ?? Self.pageLimit

@@ -81,8 +81,7 @@ struct DraftRoutes: Sendable {
         }
         let draft =
             if let lost { lost } else {
-                try await catalog.draft(
-                    named: parameters.draft ?? catalog.defaultDraft, of: dataset)
+                try await catalog.draft(named: parameters.draft, of: dataset)
             }
         if !draft.isTemporary {
             try Permission.remove.check(call.token, name: dataset.name, owner: dataset.owner)
@@ -139,8 +138,13 @@ extension CatalogRoutes {
         return try await dataset(of: named, requiring: permission)
     }
 
-    /// - Parameter name: `nil` selects the dataset's only draft that is not temporary.
-    func draft(named name: String?, of dataset: Dataset) async throws -> Draft {
+    /// - Parameters:
+    ///   - given: `nil` selects `fallback`, or else the dataset's only draft that is not temporary.
+    ///   - fallback: If it does not exist but others do, the caller may have meant one of them.
+    func draft(named given: String?, default fallback: String? = nil, of dataset: Dataset)
+        async throws -> Draft
+    {
+        let name = given ?? fallback
         let (drafts, userDrafts) = try await driver.read { state in
             let selected =
                 name == nil
@@ -158,7 +162,8 @@ extension CatalogRoutes {
         }
         if drafts.isEmpty, !userDrafts.isEmpty, name == nil || name == defaultDraft {
             let others = name.map { "no draft '\($0)', only others" } ?? "only temporary drafts"
-            throw Problem(.draftNotFound, askToSelect(among: userDrafts, others))
+            let code: ErrorCode = name == given ? .draftNotFound : .ambiguousReference
+            throw Problem(code, askToSelect(among: userDrafts, others))
         }
         guard let draft = drafts.first else {
             throw DatasetEditError.noDraft(

@@ -59,7 +59,10 @@ struct EditRoutes: Sendable {
                 parameters.draft = given.draft ?? catalog.defaultDraft
                 parameters.draft =
                     try await hasOnlyAmendment(dataset, for: parameters)
-                    ? nil : try await catalog.draft(named: parameters.draft, of: dataset).id.name
+                    ? nil
+                    : try await catalog.draft(
+                        named: given.draft, default: catalog.defaultDraft, of: dataset
+                    ).id.name
             }
         }
         func destination(defaultCIDOptions: String? = nil) async throws -> EditDestination {

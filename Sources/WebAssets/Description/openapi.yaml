@@ -1354,7 +1354,7 @@ paths:
       parameters:
         - *editedName
         - *owner
-        - &selectedDraft {name: draft, in: query, description: 'Default: for a commit or a discard the setting api.default-draft, which is s3; otherwise the only draft that is not temporary', schema: {type: string}}
+        - {name: draft, in: query, required: true, schema: {type: string}}
         - &seenDraft {name: If-Match, in: header, description: 'The etag of the draft, after which a write gives 412, or its id in quotes. Another draft of that name gives 404 draft-not-found', schema: {type: string}}
         - *draftID
       responses:
@@ -1372,7 +1372,7 @@ paths:
       parameters:
         - *editedName
         - *owner
-        - *selectedDraft
+        - &selectedDraft {name: draft, in: query, description: 'Default: for a commit the setting api.default-draft, which is s3, and 409 if only other drafts exist; otherwise the only draft that is not temporary', schema: {type: string}}
         - {name: after, in: query, description: The field next of the previous page, schema: {type: string}}
         - {name: limit, in: query, description: A page has one more entry if a path is removed and added again, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
       responses:

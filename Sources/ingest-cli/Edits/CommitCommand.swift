@@ -10,11 +10,13 @@ struct CommitCommand: AsyncParsableCommand {
             in that version or stays in the draft.
 
             Without a draft, the exit code is 2. Use --if-pending for a periodic commit, and where \
-            another writer may already have committed your changes.
+            another writer may already have committed your changes. Without --draft, the command \
+            always fails if the dataset has drafts, but not s3.
 
             Examples:
               ingest-cli commit photos -m 'Import 2026'
               ingest-cli commit -Q --draft import photos
+              ingest-cli commit --draft s3 --if-pending photos
             """)
 
     @Argument(help: "Dataset name.")

@@ -79,10 +79,8 @@ struct DraftCommand: AsyncParsableCommand {
         @Argument(help: "Dataset name.")
         var name: String
 
-        @Option(
-            help:
-                "The draft to delete. Default: s3, the draft of the S3 bucket (api.default-draft).")
-        var draft: String?
+        @Option(help: "The draft to delete, from `draft ls`. The draft s3 has a bucket's objects.")
+        var draft: String
 
         @OptionGroup var rootOptions: RootOptions
         @OptionGroup(title: "Service options") var service: ServiceOptions

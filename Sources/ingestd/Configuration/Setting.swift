@@ -86,7 +86,7 @@ struct Setting: Sendable {
     static let defaultDraft = Setting(
         name: "api.default-draft", defaultValue: "s3", previousDefault: "", comparedAs: .text,
         help: """
-            The draft that a commit or a discard takes if it names none.
+            The draft that a commit takes if it names none.
             Empty: the dataset's only draft.
             """)
     static let undoLimit = Setting(

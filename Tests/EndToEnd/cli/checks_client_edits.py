@@ -162,7 +162,8 @@ def mistakes_and_dry_runs_change_nothing(bench):
                 (['cp', file, 'set/x'], REFUSED, 'ingest-cli put'),
                 (['cp', 'set@9/f', 'set/x'], REFUSED, 'no version 9'),
                 (['commit', 'set'], REFUSED, 'draft'),
-                (['draft', 'discard', 'set'], REFUSED, 'draft'),
+                (['draft', 'discard', 'set'], LOCAL, '--draft'),
+                (['draft', 'discard', 'set', '--draft', 's3'], REFUSED, 'draft'),
                 (['diff', 'set'], LOCAL, '--draft')):
             message = client.run(*words, status=status)[1]
             expect(text in message, '%s: %s', words, message)
@@ -189,10 +190,10 @@ def readers_are_told_about_a_draft_until_it_is_committed(bench):
         expect(changes == ['+ added', 'M changed', '- removed'], 'wrong changes: %s', changes)
         content, note = client.run('cat', 'set/changed')
         expect(content == '1' and 'uncommitted' in note, 'before the commit: %s, %s', content, note)
-        for words in ['commit'], ['draft', 'discard']:
-            error = client.run(*words, 'set', status=REFUSED)[1]
-            expect("no draft 's3', only others (d)" in error, '%s without --draft: %s', words, error)
-        expect('(d)' in client.run('commit', '--if-pending', 'set')[1], '--if-pending does not name the other draft')
+        for options in [], ['--if-pending']:
+            error = client.run('commit', *options, 'set', status=REFUSED)[1]
+            expect('only others (d)' in error and '--if-pending' not in error, 'with %s: %s', options, error)
+        client.run('commit', '--draft', 's3', '--if-pending', 'set')
         client.run('commit', '--draft', 'd', 'set')
         expect(client.run('cat', 'set/changed') == ('3', ''), 'the commit is not visible, or the note remains')
         policy = documents(client, 'dataset', 'set', 'set', '--auto-commit', '10m')[0]['policy']

@@ -13,4 +13,10 @@ struct RemovalArgumentTests {
             try IngestCommand.parseAsRoot(words + options.split(separator: " ").map(String.init))
         }
     }
+
+    @Test func aDiscardNeedsTheNameOfItsDraft() {
+        #expect(throws: (any Error).self) {
+            try IngestCommand.parseAsRoot(["draft", "discard", "photos"])
+        }
+    }
 }

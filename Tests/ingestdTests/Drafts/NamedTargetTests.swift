@@ -40,13 +40,12 @@ struct NamedTargetTests {
     @Test func theDefaultDraftSparesThoseOfJobs() async throws {
         try await InProcessAPI.run { api in
             _ = try await api.put(["a": "job"], "name=data&target=/&draft=job")
-            for reply in [
-                try await api.send(.delete, "/drafts?name=data"),
-                try await api.send(.post, "/drafts/commit?name=data"),
-            ] {
-                #expect(reply.isProblem(.draftNotFound) && reply.text.contains("only others (job)"))
-            }
+            let bare = try await api.send(.post, "/drafts/commit?name=data")
+            #expect(bare.isProblem(.ambiguousReference) && bare.text.contains("only others (job)"))
+            let named = try await api.send(.post, "/drafts/commit?name=data&draft=s3")
+            #expect(named.isProblem(.draftNotFound))
             _ = try await api.put(["b": "bucket"], "name=data&target=/&draft=s3")
+            #expect(try await api.send(.delete, "/drafts?name=data").isProblem(.badParameter))
             let listed = try await api.send(.get, "/drafts").lines(DraftDocument.self)
             #expect(listed.map(\.isDefault) == [false, true])
             _ = try await api.edit("/drafts/commit?name=data")

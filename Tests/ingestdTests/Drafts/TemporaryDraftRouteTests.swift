@@ -61,7 +61,7 @@ struct TemporaryDraftRouteTests {
             try await api.put(["b": "2"], "name=d&target=/&draft=job&temporary=true")
             let removal = try await api.send(.delete, "/catalog/d")
             #expect(removal.text.contains("draft discard NAME --draft job"))
-            let discard = try await api.send(.delete, "/drafts?name=d")
+            let discard = try await api.send(.delete, "/drafts?name=d&draft=s3")
             #expect(discard.isProblem(.draftNotFound))
             #expect(discard.text.contains("only others (job)"))
         }

@@ -53,7 +53,7 @@ struct S3ForwardingTests {
             case "put": try await api.signed("PUT /data/d/key", "later")
             case "delete": try await api.signed("DELETE /data/d/key")
             case "commit": _ = try await api.edit("/drafts/commit?name=data")
-            case "discard": _ = try await api.send(.delete, "/drafts?name=data")
+            case "discard": try await api.perform(.delete, "/drafts?name=data&draft=s3")
             default: _ = try await api.edit("/edits/remove?name=data&draft=s3&path=d")
             }
             let response = try await api.daemon.s3.respond(toForwarded: message)
