@@ -26,8 +26,8 @@ struct PinCommand: AsyncParsableCommand {
             discussion: """
                 Shards are deleted after --keep-for; until then, `pin restore` undoes the removal. \
                 A name removes only its newest version; `dataset rm` removes all. A CID removes \
-                the versions or the plain pin with that root. With --now, it deletes removed ones \
-                only if there is no live one, or with --removed.
+                the versions or the plain pin with that root. With --now, an argument that can \
+                mean a live version and another one is refused.
 
                 Examples:
                   ingest-cli pin rm photos
@@ -43,7 +43,7 @@ struct PinCommand: AsyncParsableCommand {
 
         @Flag(
             help:
-                "Accept a CID that is the root of several datasets or pins, including removed ones."
+                "Accept a CID that is the root of several datasets or pins, and take all live ones."
         )
         var all = false
 

@@ -12,6 +12,9 @@ extension CatalogRoutes {
         guard !parameters.purges || window == nil else {
             throw Problem(.badParameter, "purge deletes permanently, so it requires keep-for=none")
         }
+        if window == nil, !parameters.isDryRun {
+            try await checkOwnerIsNamed(of: dataset, in: call)
+        }
         let view = try await views.open()
         let rules = try rules(for: parameters, of: dataset)
         let now = try await editor.clock.synchronizeClusterTime()

@@ -129,6 +129,9 @@ extension CatalogRoutes {
         let dataset = try await datasetToRemove(call)
         let claim = try await version(
             call.secondArgument, of: dataset, in: end == nil ? .pinnedOrRemoved : .pinned)
+        if call.secondArgument == VersionTag.latest {
+            try await driver.read { try RemovalReach.checkIsOnlyLatest(claim, in: $0) }
+        }
         let document = try await document(of: claim)
         try await performRemoval(
             .removeClaims([claim.id], until: end, keeping: []), of: [claim], in: dataset,

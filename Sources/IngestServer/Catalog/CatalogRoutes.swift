@@ -269,15 +269,8 @@ package struct CatalogRoutes: Sendable {
         return dataset
     }
 
-    /// A repeated removal must not reach another owner's dataset of the same name.
     func checkOwnerIsNamed(of dataset: Dataset, in call: APICall) async throws {
-        guard let owner = dataset.owner, owner != call.token?.owner, try call.selectedOwner() == nil
-        else { return }
-        let name = try await driver.read { $0.ownerName(owner) } ?? owner
-        throw Problem(
-            .conflict,
-            "the dataset '\(dataset.name)' belongs to '\(name)'; to remove it or one of its versions, "
-                + "name that owner with --owner or ?owner=")
+        try await driver.read { try RemovalReach.checkOwnerIsNamed(of: dataset, in: call, $0) }
     }
 
     private func restore(_ call: APICall, _: CatalogParameters) async throws -> Response {

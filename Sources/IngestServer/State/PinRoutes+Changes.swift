@@ -104,7 +104,7 @@ extension PinRoutes {
         while true {
             do {
                 return try await remove(
-                    target, within: reach, until: end, sparesLive: sparesLive, for: call.token)
+                    target, within: reach, until: end, sparesLive: sparesLive, for: call)
             } catch let error as CommandRefused where error.refusal == .catalog(.claimChanged) {
                 // A concurrent request has deleted one of the claims, which this peer now knows.
             }
@@ -113,12 +113,12 @@ extension PinRoutes {
 
     private func remove(
         _ target: Resolution, within reach: RemovalReach, until end: LogTime?, sparesLive: Bool,
-        for token: TokenRecord?
+        for call: APICall
     ) async throws -> Response {
         let root = target.root
         let (claims, found) = try await driver.read { state -> ([Claim], PinDocument?) in
             let claims = try state.claimsToRemove(
-                target, within: reach, for: token, isImmediate: end == nil, sparesLive: sparesLive)
+                target, within: reach, for: call, isImmediate: end == nil, sparesLive: sparesLive)
             if let shown = Claim.displayed(among: claims) {
                 var document = state.pinDocument(of: shown)
                 document?.claims = claims.map { state.document(of: $0, removedUntil: end) }
@@ -127,7 +127,7 @@ extension PinRoutes {
             if sparesLive {
                 throw Problem(.pinNotFound, "\(root) has no removed version or pin to delete")
             }
-            try state.checkIsNoPartOfRoot(root, for: token)
+            try state.checkIsNoPartOfRoot(root, for: call.token)
             return ([], nil)
         }
         guard var document = found else { throw Self.notPinned(root) }
@@ -153,7 +153,7 @@ extension PinRoutes {
                 try removal == nil
                 ? state.claims(on: target.root).filter { token?.maySee($0.options) != false }
                 : state.claimsToRemove(
-                    target, within: reach, for: token, isImmediate: isImmediate,
+                    target, within: reach, for: call, isImmediate: isImmediate,
                     sparesLive: removal == "removed")
             return claims.map { state.document(of: $0, removedUntil: $0.removal?.until) }
         }
@@ -203,9 +203,10 @@ extension PinsetState {
 
     /// An immediate removal reaches removed claims once no live one is left.
     fileprivate func claimsToRemove(
-        _ target: Resolution, within reach: RemovalReach, for token: TokenRecord?,
+        _ target: Resolution, within reach: RemovalReach, for call: APICall,
         isImmediate: Bool, sparesLive: Bool
     ) throws -> [Claim] {
+        let token = call.token
         func isPermitted(_ claim: Claim) -> Bool {
             Permission.remove.isGranted(to: token, on: claim)
         }
@@ -216,9 +217,24 @@ extension PinsetState {
             try PinRoutes.checkVisible(removable, permit: .remove, token)
             return []
         }
+        if isImmediate {
+            try reach.checkImmediate(permitted, on: target.root, in: self)
+            try checkIsMeant(target, by: call, sparesLive: sparesLive)
+        }
         // Removed claims count, because the caller may have meant one of them.
         try reach.check(addressed.filter(isPermitted), on: target.root, in: self)
         return permitted.contains(where: \.isLive) ? permitted.filter(\.isLive) : permitted
+    }
+
+    /// Refuses the immediate removal of a version whose name may have meant another one.
+    private func checkIsMeant(_ target: Resolution, by call: APICall, sparesLive: Bool) throws {
+        guard let claim = target.claim, let id = claim.version?.dataset, let dataset = dataset(id)
+        else { return }
+        try RemovalReach.checkOwnerIsNamed(of: dataset, in: call, self)
+        let newest = [dataset.name, "\(dataset.name)@\(VersionTag.latest)"]
+        if !sparesLive, newest.contains(call.argument) {
+            try RemovalReach.checkIsOnlyLatest(claim, in: self)
+        }
     }
 
     fileprivate func checkIsNoPartOfRoot(_ cid: CID, for token: TokenRecord?) throws {

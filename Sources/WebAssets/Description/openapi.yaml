@@ -690,7 +690,7 @@ paths:
       security: [{token: [manage]}]
       parameters:
         - &keepFor {name: keep-for, in: query, description: 'How long the removal can be undone, e.g. 24h, or none to delete immediately. Default: the setting api.keep-for, which is 24h', schema: {type: string}}
-        - &removeAll {name: all, in: query, description: 'Permits a CID that is the root of several datasets or plain pins. Otherwise the response is 409 and lists them', schema: {type: boolean, default: false}}
+        - &removeAll {name: all, in: query, description: 'Permits a CID that is the root of several datasets or plain pins, or with keep-for=none of a live version and another one. Otherwise the response is 409 and lists them', schema: {type: boolean, default: false}}
         - {name: If-Match, in: header, description: 'A version number in quotes. If the name means another version, the response is 409 version-conflict', schema: {type: string}}
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
   /removed-pins/{cid}:

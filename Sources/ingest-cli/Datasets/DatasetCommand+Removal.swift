@@ -46,6 +46,12 @@ extension DatasetCommand {
             guard let version = target.version else {
                 return try await client.removeDataset(target.dataset, undoWindow: window)
             }
+            if removal.now, reference.hasSuffix("@latest") {
+                // The service refuses a reference that can mean a live or a removed version.
+                _ = try await client.previewRemoval(
+                    reference, owner: rootOptions.owner, isImmediate: true, sparesLive: false,
+                    takesAll: false)
+            }
             return [try await client.removeVersion(version, of: target.dataset, undoWindow: window)]
         }
     }

@@ -40,7 +40,10 @@ def names_select_the_newest_version(bench):
         client.run('pin', 'rm', 'a/b c')
         expect(client.run('pin', 'restore', 'a/b c')[0] == f'restored {first}\n', 'the wrong version was restored')
         client.run('pin', 'rm', 'a/b c')
-        client.run('pin', 'rm', '--now', 'a/b c')
+        for words in ('pin', 'rm', 'a/b c'), ('dataset', 'rm', 'a/b c@latest'):
+            error = client.run(*words, '--now', status=REFUSED)[1]
+            expect('already removed' in error, 'an ambiguous %s gives: %s', words, error)
+        client.run('pin', 'rm', '--now', '--removed', 'a/b c')
         expect(daemon.api.get('/ipfs/a%2Fb%20c').body == b'B', 'the previous version was removed')
         expect(set(daemon.pins()) == {first, second}, 'the first version went with the third, which has its root')
         expect('no dataset is named' in client.run('pin', 'ls', 'missing', status=REFUSED)[1], 'unclear error')

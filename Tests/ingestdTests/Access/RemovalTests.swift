@@ -84,6 +84,52 @@ struct RemovalTests {
         }
     }
 
+    @Test(arguments: [true, false])
+    func aSharedRootDoesNotDeleteTheNewestVersion(isFirstRemoved: Bool) async throws {
+        try await InProcessAPI.run { api in
+            let root = try await api.addVersions("1", "2", "1", to: "d")[0]
+            if isFirstRemoved { try await api.perform(.delete, "/catalog/d/versions/1") }
+            for reply in [
+                try await api.send(.get, "/allocations/\(root)/claims?removal=immediate"),
+                try await api.send(.delete, "/pins/\(root)?keep-for=none"),
+            ] {
+                #expect(reply.isProblem(.ambiguousReference))
+                #expect(reply.text.contains("d@1") && reply.text.contains("d@3"))
+                #expect(reply.text.contains("--removed") == isFirstRemoved)
+            }
+            #expect(try await api.newestVersion(of: "d").version == 3)
+            try await api.perform(.delete, "/pins/\(root)?keep-for=none&all=true")
+            #expect(try await api.versionNumbers(of: "d") == [2])
+        }
+    }
+
+    @Test(arguments: ["/pins/d", "/pins/d@latest", "/catalog/d/versions/latest"])
+    func theNewestVersionIsNotDeletedIfItCanMeanTwo(path: String) async throws {
+        try await InProcessAPI.run { api in
+            try await api.addVersions("1", "2", to: "d")
+            try await api.perform(.delete, "/pins/d")
+            let reply = try await api.send(.delete, path + "?keep-for=none")
+            #expect(reply.isProblem(.ambiguousReference))
+            #expect(try await api.versionNumbers(of: "d", "removed=true") == [2])
+            try await api.perform(.delete, "/removed-pins/d")
+            #expect(try await api.versionNumbers(of: "d") == [1])
+        }
+    }
+
+    @Test(arguments: ["DELETE /pins/d@1?", "POST /catalog/d/prune?keep-last=1&"])
+    func anAdminNamesTheOwnerOfWhatItDeletes(request: String) async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, query: "scopes=ingest&name=lab")
+            for content in ["1", "2"] { _ = try await team.add(["f": content], "name=d") }
+            let words = request.split(separator: " ").map(String.init)
+            let target = words[1] + "keep-for=none"
+            let refused = try await api.send(words[0] == "POST" ? .post : .delete, target)
+            #expect(refused.isProblem(.conflict) && refused.text.contains("--owner"))
+            try await api.perform(words[0] == "POST" ? .post : .delete, target + "&owner=lab")
+            #expect(try await api.versionNumbers(of: "d") == [2])
+        }
+    }
+
     @Test func aTokenSeesAndPreviewsOnlyItsOwnClaims() async throws {
         try await InProcessAPI.run { api in
             let team = try await Team(api, scopes: "ingest,manage")
