@@ -88,6 +88,42 @@ struct CopyUpdateTests {
         #expect(copy.names == ["a", "d", "d/keep.log", "d/large", partial, partial + "/file"])
     }
 
+    @Test func deletionTakesOnlyTheDotfilesThatWereSaved() async throws {
+        let (home, parent) = (try TemporaryDirectory(), try TemporaryDirectory())
+        var download = TestDownload(store)
+        download.settings.dotfilesHome = home.path
+        let plain = try await store.add(FileTree(source, ""))
+        for name in [".env", ".edited", "snow/.zarray", ".saved/d/f", ".git/HEAD"] {
+            try source.write(name, "stored")
+        }
+        try #require(symlink("a", source.path + "/.link") == 0)
+        let path = parent.path + "/copy"
+        try await download.restore(try await store.add(FileTree(source, "")), as: path)
+        for name in [".edited", ".own", ".git/index"] { try parent.write("copy/" + name, "mine") }
+
+        // An update that deletes nothing must not forget them.
+        try await download.update(plain, path)
+        #expect(try await download.differences(plain, path, planning: Self.deleting).count == 7)
+        #expect(try await download.update(plain, path, Self.deleting) == 7)
+        let kept = [".edited", ".git", ".git/HEAD", ".git/index", ".own", "a", "d", "d/large"]
+        #expect(parent.names == ["copy"] + kept.map { "copy/" + $0 })
+        withExtendedLifetime(home) {}
+    }
+
+    @Test func aComparisonDoesNotAdoptADotfile() async throws {
+        let home = try TemporaryDirectory()
+        var download = TestDownload(store)
+        download.settings.dotfilesHome = home.path
+        let plain = try await store.add(FileTree(source, ""))
+        for place in [source, copy] { try place.write(".env", "equal") }
+        let hidden = try await store.add(FileTree(source, ""))
+        _ = try await download.differences(hidden, copy.path, planning: Self.deleting)
+        #expect(try await download.update(plain, copy.path, Self.deleting) == 0)
+        try await download.update(hidden, copy.path)
+        #expect(try await download.update(plain, copy.path, Self.deleting) == 1)
+        withExtendedLifetime(home) {}
+    }
+
     @Test func nothingIsDeletedAfterAFailure() async throws {
         try source.write("b", "<lost>")
         let root = try await store.add(FileTree(source, ""))

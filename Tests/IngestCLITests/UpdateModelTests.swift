@@ -179,6 +179,31 @@ struct UpdateModelTests {
         }
     }
 
+    @Test(.serialized, arguments: seeds)
+    func aCopyThatIsNotEditedLosesTheDotfilesOfEarlierVersions(seed: UInt64) async throws {
+        var random = Generator(state: seed)
+        let (source, place, home) = (
+            try TemporaryDirectory(), try TemporaryDirectory(), try TemporaryDirectory()
+        )
+        let (store, copy) = (MemoryBlocks(), place.path + (seed.isMultiple(of: 2) ? "" : "/new"))
+        var download = TestDownload(store)
+        download.settings.dotfilesHome = home.path
+        for _ in 0..<5 {
+            for _ in 0..<6 { try edit(source, names: ["a", ".b", ".c"], home, &random) }
+            let query = "chunker=size-48&" + random.pick(Self.layouts)
+            let root = try await store.add(FileTree(source, query))
+            store.requests = []
+            store.readLimit = random.pick([1, 2, 4, 1000])
+            // It may be interrupted, or find a directory in its way.
+            _ = try? await download.update(root, copy)
+            store.readLimit = .max
+            if random.pick([true, false, false]) { continue }
+            try await download.update(root, copy, UpdateSettings(deletes: true))
+            #expect(try read(copy) == read(source.path))
+        }
+        withExtendedLifetime(place) {}
+    }
+
     @Test(arguments: UInt64(1)...4)
     func concurrentUpdatesLeaveOneOfTheirVersions(seed: UInt64) async throws {
         var random = Generator(state: seed)

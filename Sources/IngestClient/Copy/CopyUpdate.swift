@@ -26,7 +26,7 @@ final class CopyUpdate: DifferenceHandler {
     init(_ restorer: TreeRestorer, deletes: Bool, includesHidden: Bool) {
         self.restorer = restorer
         self.deletes = deletes
-        extras = ExtraEntries(restorer.traversal.selection, includesHidden: includesHidden) {
+        extras = ExtraEntries(restorer.traversal, includesHidden: includesHidden) {
             try PartialName.removeIfAbandoned($0, in: $1, notify: restorer.notify)
         }
     }
@@ -82,6 +82,7 @@ final class CopyUpdate: DifferenceHandler {
                 try file.apply(item.metadata)
             }
             try streams.copySync.add(file, in: parent.directory)
+            try traversal.dotfiles?.note(entry.path, file.loadStatus())
         }
     }
 

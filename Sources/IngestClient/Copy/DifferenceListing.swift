@@ -23,7 +23,7 @@ struct DifferenceListing: DifferenceHandler {
         self.traversal = traversal
         self.omissions = omissions
         self.purpose = purpose
-        extras = ExtraEntries(traversal.selection, includesHidden: includesHidden) { _, _ in }
+        extras = ExtraEntries(traversal, includesHidden: includesHidden) { _, _ in }
     }
 
     func differs(

@@ -5,7 +5,7 @@ import PosixIO
 /// What an update does with local entries that the version lacks.
 package struct UpdateSettings: Sendable {
     package var deletes = false
-    /// Whether dotfiles are deleted too.
+    /// Whether the user's own dotfiles are deleted too.
     package var includesHidden = false
 
     package init(deletes: Bool = false, includesHidden: Bool = false) {
@@ -52,36 +52,51 @@ extension Download {
             let created = try Destination(destination.path, defaultName: destination.name)
             return try await self.update(created, settings, mayDelete: mayDelete)
         }
-        let traversal = makeTraversal(for: destination)
-        let update = CopyUpdate(
-            makeRestorer(traversal), deletes: settings.deletes,
-            includesHidden: settings.includesHidden)
         let root =
             try item.node.isDirectory
             ? ResumedDirectories(root: destination.parent, stored: item.metadata) : nil
+        var records: CopyRecords?
         var deletedCount: Int?
         do {
             let turn = try await UpdateTurn(
                 of: root == nil ? destination.name : nil, in: destination.parent,
                 shownAs: savedPath(destination), notify: notify)
             try await withCleanup(turn.end) {
-                try await compare(destination, traversal, update)
-                try turn.check()
-                if finishes(settings, mayDelete) {
-                    deletedCount = try await update.finish(in: destination.parent)
-                }
+                // Only now, because the previous update may have saved dotfiles.
+                let traversal = try makeTraversal(for: destination)
+                records = traversal.records
+                deletedCount = try await change(destination, traversal, settings, turn, mayDelete)
             }
         } catch {
             root?.abandon(notify: notify)
-            await traversal.records?.save(stamping: destination.parent, streams, isComplete: false)
+            await records?.save(stamping: destination.parent, streams, isComplete: false)
             throw error
         }
         if root == nil { PartialName.removeAbandoned(in: destination.parent, notify: notify) }
         try root?.finish(streams.copySync)
         try await streams.onDisk { try streams.copySync.flush() }
-        await traversal.records?.save(
+        await records?.save(
             stamping: destination.parent, streams,
-            isComplete: omissions.isEmpty && traversal.selection.included.isEmpty)
+            isComplete: omissions.isEmpty && self.settings.selection.included.isEmpty)
+        return deletedCount
+    }
+
+    /// The part of `update` that needs its turn.
+    private func change(
+        _ destination: Destination, _ traversal: TreeTraversal, _ settings: UpdateSettings,
+        _ turn: UpdateTurn, _ mayDelete: () -> Bool
+    ) async throws -> Int? {
+        var isComplete = false
+        defer { traversal.dotfiles?.save(isComplete: isComplete) }
+        let update = CopyUpdate(
+            makeRestorer(traversal), deletes: settings.deletes,
+            includesHidden: settings.includesHidden)
+        try await compare(destination, traversal, update)
+        try turn.check()
+        guard finishes(settings, mayDelete) else { return nil }
+        let deletedCount = try await update.finish(in: destination.parent)
+        isComplete =
+            settings.deletes && omissions.isEmpty && traversal.selection.rootScope == .complete
         return deletedCount
     }
 
@@ -106,7 +121,7 @@ extension Download {
     private func list(
         _ local: Destination, includesHidden: Bool, for purpose: DifferenceListing.Purpose
     ) async throws -> DifferenceListing {
-        let traversal = makeTraversal(for: local)
+        let traversal = try makeTraversal(for: local, isReadOnly: true)
         let listing = DifferenceListing(
             traversal, omissions, includesHidden: includesHidden, for: purpose)
         if item.node.isDirectory, local.existingDirectory == nil {

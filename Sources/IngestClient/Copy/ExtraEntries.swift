@@ -4,8 +4,8 @@ import Synchronization
 
 /// Finds the local entries that a stored tree lacks, and decides which of them are spared.
 ///
-/// Spared are entries that the selection omits, dotfiles unless `includesHidden`, partial outputs,
-/// the client's own directories, and sockets, FIFOs and devices.
+/// Spared are entries that the selection omits, the user's own dotfiles unless `includesHidden`,
+/// partial outputs, the client's own directories, and sockets, FIFOs and devices.
 struct ExtraEntries: Sendable {
     struct Found {
         let path: [[UInt8]]
@@ -26,7 +26,8 @@ struct ExtraEntries: Sendable {
             guard count > 0 else { return nil }
             let rest = count > first.count ? " and \(count - first.count) more" : ""
             return "warning: the version lacks \(first.joined(separator: ", "))\(rest), where "
-                + "dotfiles remain; add --hidden to delete those too"
+                + "dotfiles remain that are new, changed or of unknown origin; add --hidden to delete "
+                + "those too"
         }
 
         fileprivate func add(_ path: [[UInt8]]) {
@@ -42,16 +43,18 @@ struct ExtraEntries: Sendable {
 
     let keptDirectories = KeptDirectories()
     private let selection: EntrySelection
+    private let dotfiles: SavedDotfiles?
     private let includesHidden: Bool
     private let clientDirectories: [FileStatus]
     /// Sees each partial output, and may remove it.
     private let onPartial: @Sendable ([UInt8], Directory) throws -> Void
 
     init(
-        _ selection: EntrySelection, includesHidden: Bool,
+        _ traversal: TreeTraversal, includesHidden: Bool,
         onPartial: @escaping @Sendable ([UInt8], Directory) throws -> Void
     ) {
-        self.selection = selection
+        selection = traversal.selection
+        dotfiles = traversal.dotfiles
         self.includesHidden = includesHidden
         self.onPartial = onPartial
         // A directory that cannot be examined cannot be entered either.
@@ -74,7 +77,7 @@ struct ExtraEntries: Sendable {
             try onPartial(name, parent)
             return try parent.loadStatus(name) != nil
         }
-        if isSparedDotfile(name) { return true }
+        if try isSparedDotfile(path, in: parent) { return true }
         return try visitAnyName(path, in: parent, scope, report)
     }
 
@@ -115,7 +118,7 @@ struct ExtraEntries: Sendable {
             let directory = try parent.openDirectory(name)
             var hasDotfile = false
             try ListedNames(in: directory).forEachUnclaimed { inner in
-                if isSparedDotfile(inner) { hasDotfile = true }
+                if try isSparedDotfile(path + [inner], in: directory) { hasDotfile = true }
                 if try visit(path + [inner], in: directory, choice.directoryScope, report) {
                     isKept = true
                 }
@@ -127,7 +130,10 @@ struct ExtraEntries: Sendable {
         return isKept
     }
 
-    private func isSparedDotfile(_ name: [UInt8]) -> Bool {
-        !includesHidden && name.first == UInt8(ascii: ".") && !PartialName.isPartial(name)
+    private func isSparedDotfile(_ path: [[UInt8]], in parent: Directory) throws -> Bool {
+        guard !includesHidden, let name = path.last, SavedDotfiles.isDotfile(name),
+            !PartialName.isPartial(name)
+        else { return false }
+        return try dotfiles?.contains(path, in: parent) != true
     }
 }

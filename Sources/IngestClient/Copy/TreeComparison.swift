@@ -89,6 +89,7 @@ struct TreeComparison: Sendable {
             traversal.records?.isUnchanged(entry.path, link.cid, local) == true
         {
             traversal.selection.noteSelected(entry.path, isDirectory: false)
+            traversal.dotfiles?.note(entry.path, local)
             return streams.meter.skip(Int(clamping: link.tsize))
         }
         var stamp = FileStamp(local)
@@ -97,12 +98,14 @@ struct TreeComparison: Sendable {
             return
         }
         if let item, item.node.isDirectory, local.kind == .directory {
+            traversal.dotfiles?.note(entry.path, local)
             return try await descend(entry, item, local, in: parent)
         }
         guard let item, isEqual else {
             return try await handler.differs(entry, item, local: local, in: parent)
         }
         streams.meter.skip(Int(clamping: link.tsize))
+        traversal.dotfiles?.note(entry.path, local)
         if !item.metadata.matches(local) {
             try await handler.attributesDiffer(entry, item, local: local, in: parent)
         } else if let stamp {

@@ -22,6 +22,7 @@ final class CopyRecords: Sendable {
 
     /// `FileStamp` refuses a younger file.
     private static let settlingTime = Duration.milliseconds(120)
+    private static let lifetime = Duration.seconds(180 * 86_400)
 
     private let notify: NoticeHandler
     /// A lock, because entries are visited concurrently. `nil` after an error.
@@ -112,7 +113,7 @@ final class CopyRecords: Sendable {
             if !isComplete, let earlier = state.earlier {
                 try earlier.forEachUnreplaced { try state.new?.add($0, $1) }
             }
-            try state.new?.commit()
+            try state.new?.commit(pruningAfter: Self.lifetime)
         }
     }
 

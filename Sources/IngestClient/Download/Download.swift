@@ -15,12 +15,19 @@ package struct Download: Sendable {
         package var streamCount: Int?
         /// Where the records of local copies are kept; `nil` for no records.
         package var recordsHome: String?
+        /// Where the saved dotfiles of local copies are listed; with `nil`, all count as the user's.
+        package var dotfilesHome: String?
 
         package init() {}
 
         /// `$XDG_CACHE_HOME/ingest-cli/copies`, or `nil` without a home directory.
         package static var defaultRecordsHome: String? {
             ClientDirectory.cache.map { $0 + "/copies" }
+        }
+
+        /// `$XDG_STATE_HOME/ingest-cli/dotfiles`, or `nil` without a home directory.
+        package static var defaultDotfilesHome: String? {
+            ClientDirectory.state.map { $0 + "/dotfiles" }
         }
     }
 
@@ -115,12 +122,13 @@ package struct Download: Sendable {
 
     /// - Returns: The path of the saved file or directory.
     package func save(to destination: Destination) async throws -> RawPath {
-        let restorer = makeRestorer(makeTraversal(for: destination))
+        let restorer = makeRestorer(try makeTraversal(for: destination))
         if destination.existingDirectory != nil, item.node.isDirectory {
             try await restorer.restoreEntries(of: item, into: destination.parent)
         } else {
             try await restorer.restore(item, as: destination.name, in: destination.parent)
         }
+        restorer.traversal.dotfiles?.save(isComplete: destination.existingDirectory == nil)
         try await streams.onDisk { try streams.copySync.flush() }
         // Without access to the saved directory, no record could be used either.
         if let records = restorer.traversal.records, let root = try? destination.openDirectory() {
@@ -140,13 +148,20 @@ package struct Download: Sendable {
         item.node.isDirectory ? destination.existingDirectory ?? destination.path : destination.path
     }
 
-    func makeTraversal(for destination: Destination) -> TreeTraversal {
+    /// - Parameter isReadOnly: Whether the run only compares the destination.
+    func makeTraversal(for destination: Destination, isReadOnly: Bool = false) throws
+        -> TreeTraversal
+    {
         var traversal = TreeTraversal(streams: streams, selection: settings.selection)
-        // Records are a cache, so a directory whose path is unknown has none.
-        if item.node.isDirectory, let home = settings.recordsHome,
-            let path = try? destination.resolveDirectory()
-        {
-            traversal.records = CopyRecords(of: path, home: home, notify: notify)
+        // A directory whose path is unknown has no records.
+        guard item.node.isDirectory, let path = try? destination.resolveDirectory() else {
+            return traversal
+        }
+        traversal.records = settings.recordsHome.map {
+            CopyRecords(of: path, home: $0, notify: notify)
+        }
+        traversal.dotfiles = try settings.dotfilesHome.map {
+            try SavedDotfiles(of: path, home: $0, isReadOnly: isReadOnly, notify: notify)
         }
         return traversal
     }

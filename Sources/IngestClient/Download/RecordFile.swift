@@ -36,12 +36,13 @@ final class RecordFile {
             if pending.count >= RecordFile.bufferByteCount { try flush() }
         }
 
-        func commit() throws {
+        /// - Parameter lifetime: The files of other copies are removed if they are older.
+        func commit(pruningAfter lifetime: Duration) throws {
             try flush()
             try file.checkClose()
             try FileSystem.rename(file.path, to: path)
             isCommitted = true
-            try RecordFile.prune(FileSystem.directory(of: path))
+            try RecordFile.prune(FileSystem.directory(of: path), olderThan: lifetime)
         }
 
         private func flush() throws {
@@ -53,7 +54,6 @@ final class RecordFile {
     private static let keyByteCount = 32
     private static let headByteCount = keyByteCount + 4
     private static let bufferByteCount = 1 << 20
-    private static let lifetimeSeconds: Int64 = 180 * 86_400
     /// An entry of the index is an offset, a length and this flag.
     private static let replaced: UInt64 = 1
     private static let lengthBitCount = 22
@@ -111,11 +111,11 @@ final class RecordFile {
             count: place & (1 << Self.lengthBitCount - 1), at: place >> Self.lengthBitCount)
     }
 
-    private static func prune(_ folder: String) throws {
+    private static func prune(_ folder: String, olderThan lifetime: Duration) throws {
         let directory = try Directory(folder)
         for name in try directory.loadNames() {
             guard let status = try directory.loadStatus(name),
-                Int64(time(nil)) - status.modifiedSeconds > lifetimeSeconds
+                Int64(time(nil)) - status.modifiedSeconds > lifetime.components.seconds
             else { continue }
             try directory.removeTree(name)
         }

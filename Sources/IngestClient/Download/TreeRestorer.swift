@@ -190,6 +190,7 @@ final class TreeRestorer: Sendable {
     func finish(_ frame: Frame, _ item: UnixFSItem, _ path: [[UInt8]]) throws {
         try omissions.settingAttributes(of: path) { try frame.directory.apply(item.metadata) }
         try frame.sync.add(frame.directory.file)
+        try traversal.dotfiles?.note(path, frame.directory.file.loadStatus())
     }
 
     // MARK: Files
@@ -205,6 +206,7 @@ final class TreeRestorer: Sendable {
             try omissions.settingAttributes(of: path) { try file.apply(item.metadata) }
             try sync.complete(file)
             try traversal.records?.stampLater(path, item, file.loadStatus())
+            try traversal.dotfiles?.note(path, file.loadStatus())
         }
         tally.add(item)
     }
@@ -220,6 +222,7 @@ final class TreeRestorer: Sendable {
         {
             records.stampLater(path, item, status)
         }
+        try traversal.dotfiles?.note(path, parent.loadStatus(name, isFresh: true))
         tally.add(item)
     }
 
@@ -232,6 +235,7 @@ final class TreeRestorer: Sendable {
             throw NameTaken(path: parent.shown(name))
         }
         traversal.records?.stampLater(path, item, status)
+        traversal.dotfiles?.note(path, status)
         tally.add(item)
     }
 }

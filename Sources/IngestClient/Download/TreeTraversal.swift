@@ -43,6 +43,7 @@ struct TreeTraversal: Sendable {
     let selection: EntrySelection
     /// Supplies and keeps directory nodes.
     var records: CopyRecords?
+    var dotfiles: SavedDotfiles?
 
     func visit(_ directory: UnixFSItem, _ held: HeldBlocks?, _ visit: Visit) async throws {
         let parent = TreeLink.Parent(

@@ -153,6 +153,7 @@ struct GetCommand: AsyncParsableCommand {
         settings.selection = named.selection
         settings.streamCount = streams
         settings.recordsHome = Download.Settings.defaultRecordsHome
+        settings.dotfilesHome = Download.Settings.defaultDotfilesHome
         let download = try await Download(path, client, meter, settings, notify: Console.notify)
         if writesToStandardOutput { return try await download.print() }
         if !allowSymlink, let target = try download.symlinkTarget() {

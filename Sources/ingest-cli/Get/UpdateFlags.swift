@@ -9,10 +9,11 @@ struct UpdateFlags: ParsableArguments {
     @Flag(
         help: ArgumentHelp(
             "With --update, finally delete what the version lacks, unless something has failed. "
-                + "Excluded paths and dotfiles stay. Requires -o."))
+                + "Excluded paths stay, and so do dotfiles that you have created or changed. "
+                + "Requires -o."))
     var delete = false
 
-    @Flag(name: [.customShort("H"), .long], help: "With --delete, also delete dotfiles.")
+    @Flag(name: [.customShort("H"), .long], help: "With --delete, also delete your own dotfiles.")
     var hidden = false
 
     @Flag(help: "With --update, list the changes instead of making them.")
