@@ -28,6 +28,7 @@ struct IngestDaemon: AsyncParsableCommand {
     static func main() async {
         PrivateAccess.restrictNewFiles()
         do {
+            try Invocation.checkIsUTF8()
             var command = try parseNamingUnknownOptions(Array(CommandLine.arguments.dropFirst()))
             try MissingAlgorithms.check()
             try XXHashLibrary.check()

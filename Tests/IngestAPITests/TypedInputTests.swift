@@ -22,6 +22,30 @@ struct TypedInputTests {
         #expect(try TextFile.normalized([0x61, 0xE9, 0x0D]) == [0x61, 0xE9, 0x0A])
     }
 
+    @Test func onlyACommentMayHaveInvalidUTF8() throws {
+        let comment: [UInt8] = " # Büro\r\n".unicodeScalars.map { UInt8($0.value) }
+        #expect(try TextFile.lines(comment + [0x61], comments: .hashLines).last?.text == "a")
+        #expect(throws: TextFileError.invalidUTF8(line: 1)) { try TextFile.decode(comment) }
+        #expect(throws: TextFileError.invalidUTF8(line: 2)) {
+            try TextFile.lines(comment + [0x61, 0x23, 0xFC], comments: .hashLines)
+        }
+    }
+
+    @Test(arguments: ["x\n", "secret/\n", "private/\n", "private/\r\n", "Prüfung/\n"])
+    func aLineOfUTF8AfterUTF16IsRefused(appended: String) {
+        let line: [UInt8] = "*.tmp\r\n".utf8.flatMap { [$0, 0] }
+        let bytes: [UInt8] = [0xFF, 0xFE] + line + Array(appended.utf8)
+        #expect(throws: TextFileError.invalidUTF16) { try TextFile.normalized(bytes) }
+        guard appended.count > 2 else { return }
+        #expect(throws: TextFileError.invalidUTF16) { try TextFile.normalized(bytes + line) }
+    }
+
+    @Test(arguments: ["数据", "线上/\n上", "ਪੰਜਾਬੀ/\n", "ગુજરાતી\n"])
+    func otherScriptsInUTF16AreNotTakenForUTF8(text: String) throws {
+        let units: [UInt8] = text.utf16.flatMap { [UInt8($0 % 256), UInt8($0 / 256)] }
+        #expect(try TextFile.decode([0xFF, 0xFE] + units) == text)
+    }
+
     @Test func binaryAndTruncatedFilesAreRejected() {
         #expect(throws: TextFileError.notText(line: 2)) { try TextFile.decode([97, 10, 98, 0]) }
         #expect(throws: TextFileError.invalidUTF16) { try TextFile.decode([0xFF, 0xFE, 97]) }

@@ -62,4 +62,20 @@ struct IgnoreRulesTests {
         let name = String(repeating: "a", count: 4000)
         #expect(!ignores([String(repeating: "a*", count: 200) + "b"], name))
     }
+
+    @Test(arguments: [true, false], [true, false])
+    func anAccentMatchesInEitherForm(isRuleComposed: Bool, isNameComposed: Bool) {
+        let typed = isRuleComposed ? "Pr\u{FC}fung" : "Pru\u{308}fung"
+        let name = isNameComposed ? "Pr\u{FC}fung" : "Pru\u{308}fung"
+        #expect(ignores([typed + "/"], "a/" + name, isDirectory: true))
+        #expect(ignores(["/\(typed)/\(typed)*"], "\(name)/Pr\u{FC}fung.csv"))
+        #expect(!ignores(["*", "!" + typed], name))
+        let rules = IgnoreRules(lines: [Array("/\(typed)/a".utf8)])
+        #expect(rules.mayMatch(below: [Array(name.utf8)], isNegated: false))
+    }
+
+    @Test func anAccentedRuleDoesNotChangeWhatOthersMatch() {
+        #expect(ignores(["\u{FC}", "cafe*"], "cafe\u{301}"))
+        #expect(!ignores(["\u{FC}", "cafe*"], "caf\u{E9}"))
+    }
 }

@@ -18,11 +18,11 @@ struct TypedFileTests {
         ["\n", "\r\n", "\r"])
     func encodingsAndLineEndingsAreEquivalent(encoding: String.Encoding, end: String) throws {
         #expect(try file("\u{FEFF}# lab\(end)\(end) secret\t\(end)", encoding).token() == "secret")
-        var rules = IgnoreRules()
-        let warnings = try rules.add(file: file("\u{FEFF}*.log\(end)private \(end)", encoding))
-        #expect(warnings.isEmpty)
+        let patterns = try IgnorePatterns(
+            file: file("\u{FEFF}*.log\(end)private \(end)", encoding))
+        #expect(patterns.warnings.isEmpty)
         let ignored = ["a", "x.log", "private"].filter {
-            rules.ignores([Array($0.utf8)], isDirectory: false)
+            patterns.rules.ignores([Array($0.utf8)], isDirectory: false)
         }
         #expect(ignored == ["x.log", "private"])
     }
@@ -36,15 +36,38 @@ struct TypedFileTests {
 
     @Test(arguments: ["Icon\r\r\n", "Icon[\r]\n"])
     func theMacOSIconPatternKeepsItsCarriageReturn(text: String) throws {
-        var rules = IgnoreRules()
-        _ = try rules.add(file: file(text))
+        let rules = try IgnorePatterns(file: file(text)).rules
         #expect(rules.ignores([Array("Icon\r".utf8)], isDirectory: false))
         #expect(!rules.ignores([Array("Icon".utf8)], isDirectory: true))
     }
 
     @Test func anIndentedPatternCausesAWarning() throws {
-        var rules = IgnoreRules()
-        let warnings = try rules.add(file: file("a\n \n  private\n"))
+        let warnings = try IgnorePatterns(file: file("a\n \n  private\n")).warnings
         #expect(warnings.map { $0.contains("line 3") } == [true])
+    }
+
+    @Test(
+        arguments: [
+            ("Prüfung/", .isoLatin1), ("Ä#", .isoLatin1), ("Pr\u{FFFD}fung/", .utf8),
+            ("[Üü]bung", .utf8),
+        ] as [(String, String.Encoding)])
+    func aPatternThatCannotMatchIsRefused(pattern: String, encoding: String.Encoding) throws {
+        let rules = try file("# Büro\r\n*.tmp\r\n\(pattern)\r\n", encoding)
+        let error = #expect(throws: CommandOutcome.self) { try IgnorePatterns(file: rules) }
+        #expect(error?.message?.contains("/file, line 3") == true)
+        let argument = RawArgument(bytes: Array(try #require(pattern.data(using: encoding))))
+        #expect(throws: CommandOutcome.self) {
+            try IgnorePatterns(file: nil, arguments: [argument])
+        }
+    }
+
+    @Test func commentsMayHaveAnyEncoding() throws {
+        #expect(try IgnorePatterns(file: file("# Büro\n*.tmp\n", .isoLatin1)).lines == ["*.tmp"])
+        #expect(try file("# Büro\nsecret\n", .isoLatin1).token() == "secret")
+        #expect(throws: CommandOutcome.self) { try file("sécret\n", .isoLatin1).token() }
+    }
+
+    @Test func accentsBesideBracketsAreAccepted() throws {
+        #expect(try IgnorePatterns(file: file("\\[Entwürfe]\nBüro[0-9]é\n")).lines.count == 2)
     }
 }

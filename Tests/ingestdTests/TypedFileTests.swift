@@ -63,4 +63,30 @@ struct TypedFileTests {
         #expect(setting.parseDuration("6m") == nil)
         #expect(setting.parseDuration("6min") == .seconds(360))
     }
+
+    @Test(arguments: ["Büro", "'a # Büro'", "|\n    # Büro"])
+    func aSettingThatIsNotUTF8IsRefused(value: String) async {
+        let error = await #expect(throws: ConfigurationError.self) {
+            try await load("# Büro\npeer:\n  name: \(value)\n", as: .isoLatin1)
+        }
+        #expect(error?.description.contains("line 3: peer.name is not valid UTF-8") == true)
+    }
+
+    @Test func commentsMayHaveAnyEncodingAndKeepItInAnEdit() throws {
+        func latin1(_ text: String) -> [UInt8] { text.unicodeScalars.map { UInt8($0.value) } }
+        let start = "# Müller\n# Möller\npeer:\n  name: a # Büro\n"
+        var text = try ConfigurationText(decoding: latin1(start), path: "file")
+        #expect(try text.values() == ["peer.name": "a"])
+        text.set(.logLevel, to: "debug")
+        #expect(text.bytes == latin1(start + "log:\n  level: debug\n"))
+    }
+
+    @Test func anOwnerThatIsNotUTF8IsRefused() throws {
+        let text = "# Büro\n\(Self.token) read owner=Müller\n"
+        let bytes = Array(try #require(text.data(using: .isoLatin1)))
+        let error = #expect(throws: ConfigurationError.self) {
+            try AccessTokens.parse(bytes, path: "tokens")
+        }
+        #expect(error?.description.contains("tokens: line 2 is not valid UTF-8") == true)
+    }
 }

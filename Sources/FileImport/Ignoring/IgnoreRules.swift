@@ -5,6 +5,14 @@ import Glibc
 /// Names are bytes. The last rule that matches an entry decides; what is in a directory that is
 /// left out is never asked about, so it cannot be taken in again.
 package struct IgnoreRules: Sendable {
+    /// How patterns treat the two forms in which Unicode writes an accented letter (NFC and NFD).
+    package enum Accents: Sendable {
+        /// A pattern matches both, because a user cannot see which one a name has.
+        case equivalent
+        /// A pattern matches only its own bytes, so that a name can be looked up.
+        case exact
+    }
+
     private struct Rule {
         /// One pattern for each name of the path; `nil` stands for any number of names.
         var components: [[UInt8]?]
@@ -29,8 +37,12 @@ package struct IgnoreRules: Sendable {
     private var rulesByName: [[UInt8]: [Int]] = [:]
     private var hasPlainName = false
     private var hasNegatedName = false
+    private let accents: Accents
+    /// The numbers of the rules that are stored in composed form, and also tested against that form.
+    private var composedRules: Set<Int> = []
 
-    package init(lines: [[UInt8]] = []) {
+    package init(lines: [[UInt8]] = [], accents: Accents = .equivalent) {
+        self.accents = accents
         for line in lines { add(line: line) }
     }
 
@@ -49,6 +61,10 @@ package struct IgnoreRules: Sendable {
         let isForDirectories = text.last == slash
         if isForDirectories { text.removeLast() }
         guard !text.isEmpty else { return }
+        if accents == .equivalent, let composed = text.composingAccents() {
+            composedRules.insert(rules.count)
+            text = composed
+        }
         // A slash at the start or in the middle ties the rule to the top.
         let isAnchored = text.contains(slash)
         if text.first == slash { text.removeFirst() }
@@ -85,6 +101,28 @@ package struct IgnoreRules: Sendable {
 
     /// The numbers of all rules that match an entry, in no particular order.
     package func matchingRules(_ path: [[UInt8]], isDirectory: Bool) -> [Int] {
+        let found = rulesMatchingBytes(of: path, isDirectory: isDirectory)
+        guard let composed = composedForm(of: path) else { return found }
+        let others = composedRules.intersection(
+            rulesMatchingBytes(of: composed, isDirectory: isDirectory))
+        return Array(others.union(found))
+    }
+
+    /// Whether a plain or a negated rule can match any entry below a directory.
+    package func mayMatch(below directory: [[UInt8]], isNegated: Bool) -> Bool {
+        if mayMatchBytes(below: directory, isNegated: isNegated) { return true }
+        return composedForm(of: directory).map { mayMatchBytes(below: $0, isNegated: isNegated) }
+            ?? false
+    }
+
+    /// `nil` if the path is composed already, or if no rule needs that form.
+    private func composedForm(of path: [[UInt8]]) -> [[UInt8]]? {
+        guard !composedRules.isEmpty else { return nil }
+        let composed = path.map { $0.composingAccents() ?? $0 }
+        return composed == path ? nil : composed
+    }
+
+    private func rulesMatchingBytes(of path: [[UInt8]], isDirectory: Bool) -> [Int] {
         guard !rules.isEmpty, let name = path.last else { return [] }
         var found = rulesByName[name] ?? []
         for prefix in prefixes(along: path) {
@@ -96,8 +134,7 @@ package struct IgnoreRules: Sendable {
         return isDirectory ? found : found.filter { !rules[$0].isForDirectories }
     }
 
-    /// Whether a plain or a negated rule can match any entry below a directory.
-    package func mayMatch(below directory: [[UInt8]], isNegated: Bool) -> Bool {
+    private func mayMatchBytes(below directory: [[UInt8]], isNegated: Bool) -> Bool {
         let visited = prefixes(along: directory)
         if visited.count > directory.count, let own = visited.last,
             isNegated ? own.continuesNegated : own.continuesPlain
@@ -111,6 +148,7 @@ package struct IgnoreRules: Sendable {
     ///
     /// - Returns: `nil` if a rule may also match other names.
     package func literalNames(in directory: [[UInt8]]) -> [[UInt8]]? {
+        guard composedRules.isEmpty else { return nil }
         let visited = prefixes(along: directory)
         if wildcardMayMatch(below: directory, among: visited, isNegated: false) { return nil }
         return visited.count > directory.count ? visited.last.map { Array($0.children.keys) } : []

@@ -24,7 +24,7 @@ struct AWSConfigFile {
             throw ImportFailure(.badRequest, "cannot read the daemon's AWS file: \(error)")
         }
         do {
-            try read(TextFile.decode(bytes))
+            try read(TextFile.decode(bytes, comments: .lines(startingWith: "#;")))
         } catch {
             throw ImportFailure(.badRequest, "cannot read the daemon's AWS file \(path): \(error)")
         }

@@ -60,11 +60,12 @@ struct SourceLines {
                 guard bytes.count <= Self.lineByteLimit else {
                     throw ImportFailure(.badParameter, "it is longer than 16 KiB")
                 }
-                guard let line = String(validating: bytes, as: UTF8.self) else {
+                let text = String(decoding: bytes, as: UTF8.self)
+                    .trimmingCharacters(in: CharacterSet(charactersIn: " \r\u{FEFF}"))
+                if text.allSatisfy(\.isWhitespace) || format.isComment(text) { continue }
+                guard String(validating: bytes, as: UTF8.self) != nil else {
                     throw ImportFailure(.badParameter, "it is not UTF-8; save the list as UTF-8")
                 }
-                let text = line.trimmingCharacters(in: CharacterSet(charactersIn: " \r\u{FEFF}"))
-                if text.allSatisfy(\.isWhitespace) || !isList && text.hasPrefix("#") { continue }
                 entryCount += 1
                 guard isList || entryCount == 1 else {
                     throw ImportFailure(.badParameter, "several URLs need urls=true")

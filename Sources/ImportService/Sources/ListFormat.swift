@@ -17,13 +17,15 @@ struct ListFormat {
     private var csvSeparator: Character?
     private var isFirst = true
 
-    /// - Returns: `nil` for a header, a comment or an empty row.
-    mutating func read(_ line: String) throws -> Fields? {
+    func isComment(_ line: String) -> Bool {
         // A path in the first column may begin with #.
         let mayBePath = columns?.first == \.path && line.contains("://")
-        if line.hasPrefix("#") && !mayBePath
-            || line.allSatisfy({ $0.isWhitespace || $0 == csvSeparator })
-        {
+        return line.hasPrefix("#") && !mayBePath
+    }
+
+    /// - Returns: `nil` for a header, a comment or an empty row.
+    mutating func read(_ line: String) throws -> Fields? {
+        if isComment(line) || line.allSatisfy({ $0.isWhitespace || $0 == csvSeparator }) {
             return nil
         }
         // Spreadsheets write this before the header.

@@ -86,7 +86,8 @@ extension IngestService {
             var settings = Download.Settings()
             settings.resumes = options.resumes
             settings.selection = EntrySelection(
-                included: IgnoreRules(lines: options.includePatterns.map { Array($0.utf8) }),
+                included: IgnoreRules(
+                    lines: options.includePatterns.map { Array($0.utf8) }, accents: .exact),
                 excluded: IgnoreRules(lines: options.excludePatterns.map { Array($0.utf8) }))
             let download = try await Download(
                 content, client, ProgressMeter(), settings, notify: onNotice)

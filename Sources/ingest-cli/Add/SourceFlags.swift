@@ -155,10 +155,7 @@ struct SourceFlags: ParsableArguments {
         input.followsSymlinks = followsSymlinks
         input.keepsOutwardLinks = dereferenceSymlinks == false
         input.includesHidden = !noHidden
-        if let rules {
-            for warning in try input.rules.add(file: rules) { Console.shared.warn(warning) }
-        }
-        for pattern in ignore { input.rules.add(argument: pattern.bytes) }
+        input.rules = try IgnorePatterns.load(file: rules, arguments: ignore).rules
         if stdinFromCommand {
             input.source = .stream(
                 StreamInput(producer: Producer(paths), refusesEmpty: failIfEmpty),

@@ -50,8 +50,7 @@ struct NamedSelection {
 
     /// Call it once, because the list may be a pipe.
     init(_ flags: SelectionFlags) throws {
-        var included = IgnoreRules()
-        var excluded = IgnoreRules()
+        var included = IgnoreRules(accents: .exact)
         let list = try flags.filesFrom.map { try PathList(TypedFile($0, byteLimit: 256 << 20)) }
         for line in list?.lines ?? [] {
             let first = included.count
@@ -66,9 +65,9 @@ struct NamedSelection {
                 listed.append((first..<included.count, line.number, line.text))
             }
         }
-        if let path = flags.ignoreRulesPath {
-            for warning in try excluded.add(file: TypedFile(path)) { Console.shared.warn(warning) }
-        }
+        let ignored = try IgnorePatterns.load(
+            file: flags.ignoreRulesPath.map { try TypedFile($0) }, arguments: flags.exclude)
+        var excluded = IgnoreRules(lines: ignored.fileLines.map { Array($0.utf8) })
         includes = Self.add(flags.include, to: &included)
         excludes = Self.add(flags.exclude, to: &excluded)
         listPath = flags.filesFrom

@@ -56,7 +56,7 @@ struct ImportCommand: AsyncParsableCommand {
         help:
             "Skip entries that match this .gitignore pattern, and keep them with --delete. Repeatable."
     )
-    var ignore: [String] = []
+    var ignore: [RawArgument] = []
 
     @Option(help: "File of .gitignore patterns, one per line.", completion: .file())
     var ignoreRulesPath: RawArgument?
@@ -105,11 +105,7 @@ struct ImportCommand: AsyncParsableCommand {
             throw ValidationError(
                 "specify a source or --urls, and a destination, e.g. import s3://bucket/ photos")
         }
-        let source =
-            try urls.map {
-                try TextFile.normalized(TypedFile($0, byteLimit: Self.listByteLimit).bytes)
-            }
-            ?? Array(arguments[0].utf8)
+        let source = try urls.map(Self.loadList) ?? Array(arguments[0].utf8)
         let isMounted = try urls == nil && SourceURL(arguments[0]).scheme == .file
         if !isMounted, format == nil,
             importFlags.preserveMode == true || importFlags.preserveMtime == true
@@ -131,17 +127,24 @@ struct ImportCommand: AsyncParsableCommand {
         }
     }
 
+    /// The bytes are sent as they are, because only the service knows which `#` begins a comment.
+    private static func loadList(_ path: RawArgument) throws -> [UInt8] {
+        try TypedFile(path, byteLimit: listByteLimit).decoded { bytes in
+            let text = try TextFile.normalized(bytes)
+            try TextFile.checkIsUTF8(text, comments: .hashLines)
+            return text
+        }
+    }
+
     private func query(for target: EditTargetDocument) throws -> [QueryItem] {
         let location = try target.location
-        let rules = try ignoreRulesPath.map { [try TextFile.decode(TypedFile($0).bytes)] } ?? []
-        let patterns = ignore.map {
-            String(decoding: IgnoreRules.line(forArgument: Array($0.utf8)), as: UTF8.self)
-        }
+        let ignored = try IgnorePatterns.load(
+            file: ignoreRulesPath.map { try TypedFile($0) }, arguments: ignore)
         let own = [QueryItem](nonEmpty: [
             "name": location.name, "target": "\(location.path)",
             "urls": urls == nil ? nil : "true", "delete": delete ? "true" : nil,
             "format": format, "max-expansion": maxExpansion?.description,
-            "name-encoding": nameEncoding, "ignore": (rules + patterns).joined(separator: "\n"),
+            "name-encoding": nameEncoding, "ignore": ignored.lines.joined(separator: "\n"),
             "keep-going": keepGoing ? "true" : nil, "overwrite": overwrite ? "true" : nil,
             "dereference-symlinks": dereferenceSymlinks ? "true" : nil,
             "opaque-etags": opaqueEtags ? "true" : nil,

@@ -1,7 +1,7 @@
 import ArgumentParser
 import FileImport
 
-/// An argument that need not be UTF-8, such as a path or an ignore pattern.
+/// An argument that need not be UTF-8, such as a path.
 typealias RawArgument = RawPath
 
 extension RawPath: ExpressibleByArgument {

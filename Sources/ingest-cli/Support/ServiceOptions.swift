@@ -85,7 +85,7 @@ struct ServiceOptions: ParsableArguments {
         // Either file can be a pipe, so each is read once.
         let caPath = caFile ?? self.caFile ?? Self.path(inVariable: "INGEST_CA_FILE")
         let certificates = try caPath.map {
-            (path: $0.description, text: try TypedFile($0).trimmedText())
+            (path: $0.description, text: try TypedFile($0).pemText())
         }
         let token = try tokenFile.map { try TypedFile($0).token() }
         let idleTimeout = try FlagValue.duration(timeout, flag: "--timeout", allowsZero: false)
@@ -100,7 +100,7 @@ struct ServiceOptions: ParsableArguments {
                 // The error of the connection is reported instead.
                 guard let caPath, (try? FileSystem.loadStatus(caPath.description))?.kind == .file
                 else { return nil }
-                return try? TypedFile(caPath).trimmedText()
+                return try? TypedFile(caPath).pemText()
             }
             return configuration
         }

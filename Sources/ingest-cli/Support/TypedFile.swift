@@ -35,14 +35,17 @@ struct TypedFile {
         }
     }
 
-    /// The text without blank lines and without whitespace around each line.
-    func trimmedText() throws -> String {
-        try decoded(TextFile.lines).map { $0.text + "\n" }.joined()
+    /// A PEM file's text without blank lines and without whitespace around each line.
+    func pemText() throws -> String {
+        try decoded { try TextFile.lines($0, comments: .foundByParser) }.map { $0.text + "\n" }
+            .joined()
     }
 
     /// The only line that is not a comment. Errors never quote it, because it is a secret.
     func token() throws -> String {
-        let lines = try decoded(TextFile.lines).filter { !$0.text.hasPrefix("#") }
+        let comments = TextFile.Comments.hashLines
+        let lines = try decoded { try TextFile.lines($0, comments: comments) }
+            .filter { !comments.include($0.text.utf8) }
         guard let first = lines.first else {
             throw CommandOutcome(.local, "\(path) contains no token")
         }

@@ -122,15 +122,10 @@ struct DiffCommand: AsyncParsableCommand {
     }
 
     private func compare(with local: RawArgument) async throws -> CopyDifferences {
-        var rules = IgnoreRules()
-        if let ignoreRulesPath {
-            for warning in try rules.add(file: TypedFile(ignoreRulesPath)) {
-                Console.shared.warn(warning)
-            }
-        }
-        for pattern in ignore { rules.add(argument: pattern.bytes) }
+        let ignored = try IgnorePatterns.load(
+            file: ignoreRulesPath.map { try TypedFile($0) }, arguments: ignore)
         var settings = Download.Settings()
-        settings.selection = EntrySelection(excluded: rules)
+        settings.selection = EntrySelection(excluded: ignored.rules)
         settings.recordsHome = Download.Settings.defaultRecordsHome
         guard let status = try Directory.current.loadStatus(local.bytes, followingLinks: true)
         else {

@@ -49,8 +49,10 @@ struct AccessTokens: Sendable {
     private static func tokens(_ previous: [TokenRecord], stillListedIn contents: [UInt8])
         -> [TokenRecord]
     {
-        // `parse` has reported why the file is not text.
-        let text = (try? TextFile.decode(contents)) ?? String(decoding: contents, as: UTF8.self)
+        // `parse` has reported why the file is not text. Its ASCII bytes still spell the tokens.
+        let text =
+            (try? TextFile.decode(contents, comments: .foundByParser))
+            ?? String(decoding: contents.filter { (1..<0x80).contains($0) }, as: UTF8.self)
         let words = text.split(whereSeparator: \.isNewline).compactMap {
             TextFile.trimmed(String($0)).split(whereSeparator: \.isWhitespace).first
         }
@@ -61,7 +63,7 @@ struct AccessTokens: Sendable {
     static func parse(_ contents: [UInt8], path: String) throws -> Listing {
         let lines: [TextFile.Line]
         do throws(TextFileError) {
-            lines = try TextFile.lines(contents)
+            lines = try TextFile.lines(contents, comments: .hashLines)
         } catch {
             throw ConfigurationError.malformedFile(path: path, reason: "\(error)")
         }
@@ -69,8 +71,7 @@ struct AccessTokens: Sendable {
         for line in lines {
             let words = line.text.split(whereSeparator: \.isWhitespace).map(String.init)
             // A mis-decoded byte order mark in front of a comment must not turn it into a token.
-            guard let text = words.first,
-                text.utf8.first(where: { (0x21..<0x7F).contains($0) }) != UInt8(ascii: "#")
+            guard let text = words.first, !TextFile.Comments.hashLines.include(line.text.utf8)
             else { continue }
             do throws(LineError) {
                 let token = try Self.token(text, options: Array(words.dropFirst()))

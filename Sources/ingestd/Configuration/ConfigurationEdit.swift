@@ -51,7 +51,7 @@ struct ConfigurationEdit {
     func save() throws {
         guard let original else {
             let owner = try FileOwner(of: FileSystem.directory(of: path))
-            return try Self.replace(path, with: Array(edited.text.utf8), owner, permissions: 0o644)
+            return try Self.replace(path, with: edited.bytes, owner, permissions: 0o644)
         }
         // A daemon that starts and a command may both edit the file, and daemons may share it.
         let file = try FileDescriptor(path, for: .read)
@@ -64,7 +64,7 @@ struct ConfigurationEdit {
         if let backupPath {
             try Self.replace(backupPath, with: original, owner, permissions: permissions)
         }
-        try Self.replace(path, with: Array(edited.text.utf8), owner, permissions: permissions)
+        try Self.replace(path, with: edited.bytes, owner, permissions: permissions)
     }
 
     /// A backup with other contents stays: a deployment tool or a restore may bring an old file back.

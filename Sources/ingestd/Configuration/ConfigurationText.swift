@@ -14,6 +14,8 @@ struct ConfigurationText {
     ]
 
     private var lines: [String]
+    /// The lines that are not valid UTF-8, as they are in the file. Only their comments may be invalid.
+    private var invalidLines: [[UInt8]] = []
     /// Names the file in errors.
     private let path: String
 
@@ -23,14 +25,29 @@ struct ConfigurationText {
     }
 
     init(decoding bytes: [UInt8], path: String) throws {
+        let text: [UInt8]
         do {
-            self.init(try TextFile.decode(bytes), path: path)
+            text = try TextFile.normalized(bytes)
         } catch {
             throw ConfigurationError.malformedFile(path: path, reason: "\(error)")
+        }
+        self.init(String(decoding: text, as: UTF8.self), path: path)
+        invalidLines = text.split(separator: UInt8(ascii: "\n")).map { Array($0) }.filter {
+            String(validating: $0, as: UTF8.self) == nil
         }
     }
 
     var text: String { lines.joined(separator: "\n") }
+
+    /// The contents to save. An unedited line keeps its bytes.
+    var bytes: [UInt8] {
+        var originals = invalidLines
+        let saved = lines.map { line -> [UInt8] in
+            let index = originals.firstIndex { String(decoding: $0, as: UTF8.self) == line }
+            return index.map { originals.remove(at: $0) } ?? Array(line.utf8)
+        }
+        return Array(saved.joined(separator: [UInt8(ascii: "\n")]))
+    }
 
     var isMarked: Bool { lines.contains { TextFile.trimmed($0).hasPrefix(Self.markPrefix) } }
 
@@ -100,7 +117,7 @@ struct ConfigurationText {
     // MARK: Structure
 
     private func writtenValues() throws -> [String: String] {
-        try SettingValues.parse(text, path: path)
+        try SettingValues.parse(text, path: path, hasInvalidUTF8: !invalidLines.isEmpty)
     }
 
     private func unchosenSettings() throws -> [Setting] {

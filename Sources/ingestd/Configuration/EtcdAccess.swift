@@ -64,7 +64,7 @@ struct EtcdAccess: Sendable {
             lines = try TextFile.lines(FileSystem.loadFile(path, byteLimit: 64 << 10))
         } catch {
             throw ConfigurationError.malformedFile(
-                path: Setting.etcdPasswordFile.name, reason: "\(error)")
+                path: "\(Setting.etcdPasswordFile.name) \(path)", reason: "\(error)")
         }
         guard lines.count == 1 else {
             throw ConfigurationError.value(

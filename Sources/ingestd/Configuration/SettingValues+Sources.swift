@@ -59,9 +59,13 @@ extension SettingValues {
 
     /// A misspelt key, or a value of another form, would silently leave its default in force.
     ///
-    /// - Parameter path: Names the file in errors.
+    /// - Parameters:
+    ///   - path: Names the file in errors.
+    ///   - hasInvalidUTF8: Whether U+FFFD in the text stands for other bytes of the file.
     /// - Returns: The values by setting name. A YAML null counts as not set.
-    static func parse(_ text: String, path: String) throws -> [String: String] {
+    static func parse(_ text: String, path: String, hasInvalidUTF8: Bool = false) throws
+        -> [String: String]
+    {
         let root: Node?
         do {
             root = try Yams.compose(yaml: text)
@@ -100,6 +104,11 @@ extension SettingValues {
                 }
                 guard let scalar = value.scalar else {
                     throw ConfigurationError.notAValue(name, path: place(key))
+                }
+                if hasInvalidUTF8, scalar.string.unicodeScalars.contains("\u{FFFD}") {
+                    throw ConfigurationError.malformedFile(
+                        path: place(key),
+                        reason: "\(name) is not valid UTF-8; save the file as UTF-8 text")
                 }
                 if !isNull(value) { values[name] = scalar.string }
             }

@@ -67,7 +67,7 @@ struct PEMFile: Sendable {
         _ contents: [UInt8], _ body: ([UInt8]) throws -> Content
     ) throws -> Content {
         do {
-            let lines = try TextFile.lines(contents)
+            let lines = try TextFile.lines(contents, comments: .foundByParser)
             return try body(lines.flatMap { Array(($0.text + "\n").utf8) })
         } catch {
             throw unreadable(error)

@@ -158,7 +158,7 @@ struct IssuedCertificate {
     private static func replacementPath(in directory: String) -> String { directory + "/api.next" }
 
     private static func load(_ path: String) throws -> String {
-        try TextFile.decode(FileSystem.loadFile(path, byteLimit: 1 << 20))
+        try TextFile.decode(FileSystem.loadFile(path, byteLimit: 1 << 20), comments: .foundByParser)
     }
 
     private static func save(_ text: String, as file: File, in directory: String) throws {

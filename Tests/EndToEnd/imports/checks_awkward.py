@@ -11,7 +11,7 @@ import time
 import zipfile
 
 from catalog import mark
-from client import PARTIAL
+from client import LOCAL, PARTIAL
 from daemon import  eventually, expect
 from imports.sources import Importer, Source, expect_fields, minio, presigned, rclone_s3, settings, web_server
 from standing import expects_errors
@@ -39,6 +39,9 @@ def markers_are_directories_and_ignored_files_survive_a_delete(bench):
         expect_tree(daemon, client.job('s3://b/p', 'data'), {'a': b'a', 'd/b': b'b', 'd/c.tmp': b'c'})
         del files['p/a'], files['p/d/c.tmp']
         files['p/new.tmp'] = b'new'
+        (rules := bench.directory / 'rules').write_bytes('# Büro\nPrüfung/\n'.encode('cp1252'))
+        error = client.run('import', '--delete', '--ignore-rules-path', rules, 's3://b/p', 'data', status=LOCAL)[1]
+        expect(f'{rules}, line 2' in error, 'a rule in Windows-1252 gives: %s', error)
         job = client.job('--delete', '--ignore', '*.tmp', 's3://b/p', 'data')
         expect_tree(daemon, job, {'d/b': b'b', 'd/c.tmp': b'c'})
 
@@ -50,7 +53,8 @@ def an_edited_list_with_new_signatures_continues_the_kept_data(bench):
         client, path = Importer(bench, daemon), bench.directory / 'list'
         path.write_text(''.join(f'{source.url}/b/{name}?X-Amz-Signature=1\n' for name in ['missing', *files]))
         client.job('--urls', path, 'data', status=PARTIAL)
-        path.write_text('url\n' + ''.join(f'{source.url}/b/{name}?X-Amz-Signature=2\n' for name in [*files, 'f0']))
+        urls = ''.join(f'{source.url}/b/{name}?X-Amz-Signature=2\n' for name in [*files, 'f0'])
+        path.write_text('# Büro\nurl\n' + urls, encoding='cp1252')
         job = client.job('--urls', path, 'data')
         expect_fields(job, fetched_objects=0, unchanged=3)
         expect_tree(daemon, job, files)

@@ -42,6 +42,15 @@ struct TokenFileTests {
         }
     }
 
+    @Test func aLineThatIsAppendedToUTF16RevokesNoToken() async throws {
+        let file = try File()
+        let saved: [UInt8] = "\(Self.kept) admin\r\n".utf8.flatMap { [$0, 0] }
+        let bytes: [UInt8] = [0xFF, 0xFE] + saved + Array("another-token-of-a-lab read\r\n".utf8)
+        try Data(bytes).write(to: URL(filePath: file.path))
+        try await file.reload()
+        #expect(file.valid == [Self.kept])
+    }
+
     @Test(arguments: [
         "\(kept) admin\nanother-token-of-the-lab read  # lab\n", "\(kept) admin # me\n",
         "\(kept)\n\0\n",
