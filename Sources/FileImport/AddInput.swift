@@ -35,8 +35,7 @@ package struct AddInput: Sendable {
     package var readsLargeFilesSerially = false
     /// Only an estimate may use the attribute cache of a network file system.
     var needsFreshStatus = true
-    /// Overlaps file calls even if they are fast.
-    var alwaysOverlapsCalls = false
+    var callOverlap = CallLatency.Overlap.whenSlow
     var clientDirectories = ClientDirectory.all
 
     package init(source: Source) { self.source = source }

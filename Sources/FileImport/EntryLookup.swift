@@ -35,8 +35,8 @@ struct EntryLookup: Sendable {
         self.input = input
         // A directory that cannot be examined is not written either.
         clientDirectories = input.clientDirectories.compactMap { try? FileSystem.loadStatus($0) }
-        latency = CallLatency(isAlwaysSlow: input.alwaysOverlapsCalls)
-        listingLatency = CallLatency(isAlwaysSlow: false)
+        latency = CallLatency(input.callOverlap)
+        listingLatency = CallLatency(input.callOverlap)
     }
 
     /// The threads for lookups and listings, if either is slow.

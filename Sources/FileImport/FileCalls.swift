@@ -55,20 +55,28 @@ final class PendingCall<Value: Sendable>: Sendable {
 ///
 /// A call that the kernel serves from its cache takes less time than its handover to a thread.
 final class CallLatency: Sendable {
+    /// Tests choose `always` or `never`, so that the order of the calls does not depend on the clock.
+    enum Overlap { case whenSlow, always, never }
+
     private static let slowNanoseconds = 150_000
     /// One preemption must not make a local file system look slow for long.
     private static let longestSampleNanoseconds = 1_000_000
 
-    private let isAlwaysSlow: Bool
+    private let overlap: Overlap
     /// Negative before the first call.
     private let averageNanoseconds = Atomic(-1)
 
-    init(isAlwaysSlow: Bool) { self.isAlwaysSlow = isAlwaysSlow }
+    init(_ overlap: Overlap) { self.overlap = overlap }
 
     /// The threads for further calls, unless the caller should make them itself.
     var pool: WorkerPool? {
-        let isSlow = averageNanoseconds.load(ordering: .relaxed) > Self.slowNanoseconds
-        return isSlow || isAlwaysSlow ? FileCalls.pool : nil
+        switch overlap {
+        case .always: return FileCalls.pool
+        case .never: return nil
+        case .whenSlow:
+            let isSlow = averageNanoseconds.load(ordering: .relaxed) > Self.slowNanoseconds
+            return isSlow ? FileCalls.pool : nil
+        }
     }
 
     func measure<Value>(_ call: () throws -> Value) rethrows -> Value {

@@ -79,7 +79,7 @@ package final class TreeWalk {
         listing = moves.makeListing(of: tree)
         self.moves = moves
         self.isLast = isLast
-        latency = CallLatency(isAlwaysSlow: input.alwaysOverlapsCalls)
+        latency = CallLatency(input.callOverlap)
     }
 
     package var omissions: WalkOmissions {

@@ -15,6 +15,7 @@ struct ChangingSourceTests {
         for name in ["grows", "rewritten"] { try place.write(name, "\(name) \(Array(0..<100))") }
         let root = try await blocks.add(tree)
         var input = try tree.makeInput()
+        input.callOverlap = .never
         input.live = LiveFiles(keepsGoing: false)
         input.live?.noteChange(FileChanged(path: place.path + "/rewritten"))
         let streams = MemoryStreams(worthwhileByteCount: .max)

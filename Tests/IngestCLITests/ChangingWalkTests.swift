@@ -13,7 +13,7 @@ struct ChangingWalkTests {
 
     private func makeWalk(overlaps: Bool, keepsGoing: Bool = false) throws -> TreeWalk {
         var input = try FileTree(place.path).makeInput()
-        input.alwaysOverlapsCalls = overlaps
+        input.callOverlap = overlaps ? .always : .never
         input.followsSymlinks = true
         if keepsGoing { input.live = LiveFiles(keepsGoing: true) }
         return input.walks()[0]
@@ -119,7 +119,9 @@ struct ChangingWalkTests {
         let trees = try ["a", "z"].map {
             try AddInput.tree(RawPath(bytes: "\(place.path)/\($0)".utf8))
         }
-        let walks = AddInput(source: .trees(trees)).walks()
+        var input = AddInput(source: .trees(trees))
+        input.callOverlap = .never
+        let walks = input.walks()
         #expect(rest(of: walks[0]) == ["", "keep"])
         try move("z/table", to: "a/table")
         #expect(rest(of: walks[1]) == [""])

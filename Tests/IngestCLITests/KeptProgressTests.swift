@@ -93,7 +93,7 @@ private final class Scene: LeafStreams {
         changedInAttempt = []
         let unreadByteCount = try await storedByteCount()
         var input = try tree.makeInput()
-        input.alwaysOverlapsCalls = Bool.random(using: &random)
+        input.callOverlap = Bool.random(using: &random) ? .always : .never
         let writer = HashCacheWriter(try HashCache(input, tree.options(), home: home.path))
         defer { writer.close { Issue.record("\($0)") } }
         let done = Monitor<[String]>([])

@@ -53,10 +53,11 @@ struct LocalImportTests {
             }
             try handedIn.endFile()
         }
-        let input = AddInput(
+        var input = AddInput(
             source: .trees([
                 .init(argument: RawArgument(argument: place.path), name: Array("top".utf8))
             ]))
+        input.callOverlap = .never
         let meter = ProgressMeter()
         let read = try await LocalImport(
             input: input, pipeline: pipeline(chunker), meter: meter

@@ -17,6 +17,7 @@ struct TreeWalkTests {
         for pattern in patterns { rules.add(line: Array(pattern.utf8)) }
         let tree = AddInput.Tree(argument: RawArgument(argument: path), name: Array("top".utf8))
         var input = AddInput(source: .trees([tree]))
+        input.callOverlap = .never
         (input.followsArguments, input.rules, input.includesHidden) = (follows, rules, hidden)
         let walk = input.walks()[0]
         var paths: [String] = []
@@ -75,6 +76,7 @@ struct TreeWalkTests {
         var files: [String] = []
         var scan = SourceScan { errors.append($0) }
         var input = AddInput(source: .trees([tree]))
+        input.callOverlap = .never
         input.followsSymlinks = true
         input.includesHidden = false
         try scan.walk(input) { entry in
@@ -119,6 +121,7 @@ struct TreeWalkTests {
     @Test func theClientsOwnFilesDoNotChangeAWalk() throws {
         let place = try TemporaryDirectory()
         var input = try FileTree(place.path).makeInput()
+        input.callOverlap = .never
         input.clientDirectories = [place.path + "/.cache/ingest-cli"]
         func names() throws -> [String] {
             let walk = input.walks()[0]

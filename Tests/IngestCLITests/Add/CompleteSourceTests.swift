@@ -15,7 +15,10 @@ struct CompleteSourceTests {
 
     private func input(_ arguments: String...) throws -> AddInput {
         let command = try AddCommand.parse(arguments)
-        return try command.sourceFlags.makeInputs(command.paths, ignoring: nil, areJoined: true)[0]
+        let flags = command.sourceFlags
+        var input = try flags.makeInputs(command.paths, ignoring: nil, areJoined: true)[0]
+        input.callOverlap = .never
+        return input
     }
 
     @Test func dotfilesAreSkippedOnlyOnRequest() throws {
@@ -75,7 +78,7 @@ struct CompleteSourceTests {
         while try FileStamp(file.loadStatus()) == nil {
             try await Task.sleep(for: .milliseconds(20))
         }
-        let recorded = try FileTree(path).makeInput().walks()[0].next()?.stamp
+        let recorded = try input(path).walks()[0].next()?.stamp
 
         page.storeBytes(of: 2, as: UInt8.self)
         #expect(recorded == nil || recorded != (try? FileStamp(file.loadStatus())))
