@@ -29,6 +29,7 @@ struct UploadEdit {
         condition = target.condition
         destination.conditions.draftIdentity = target.draftIdentity
         terms.addsOnly = target.addsOnly
+        terms.seenVersion = target.seenVersion
         terms.keepsAllBlocks = !allowsBase
     }
 

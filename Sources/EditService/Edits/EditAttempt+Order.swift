@@ -6,8 +6,11 @@ import ShardReading
 
 /// Lets the newer of two writes to a path win (RFC 0058).
 extension EditAttempt {
-    /// Refuses a commit that would replace later changes of the versions.
+    /// Refuses a commit or a conditional put that would replace later changes of the versions.
     func checkNotOvertaken(reading tree: TreeReader) async throws {
+        if let version = edit.terms.seenVersion {
+            try await checkUnchanged(since: version, reading: tree)
+        }
         guard case .commit = edit.operation, destination.draft != DraftID.objects,
             let newest = basis.base?.root
         else { return }
@@ -37,6 +40,24 @@ extension EditAttempt {
         guard destination.draft != DraftID.objects else { return }
         try await editor.drafts.reader.checkNoObjectHidesWrite(with: basis.options) { view in
             try await view.paths(hiding: writtenChanges(reading: tree), reading: tree)
+        }
+    }
+
+    /// A version that is no longer stored counts as empty, so the put may then replace nothing.
+    private func checkUnchanged(since number: Int, reading tree: TreeReader) async throws {
+        guard case .put(let entry, let path) = edit.operation, let newest = basis.base?.root,
+            let current = basis.version?.version, current.number != number
+        else { return }
+        let root = try await editor.peer.driver.read {
+            $0.version(.number(number), of: current.dataset, in: .pinnedOrRemoved)?.root
+        }
+        let known = try await walker(ofStored: root)
+        let empty = try await PathWalker(root: nil, reader: tree)
+        let changes = (known ?? empty).recordingBases(of: tree.flatten(entry, at: path, time: 0))
+        let paths = try await PathWalker(root: newest, reader: tree)
+            .paths(overtaking: changes, since: known)
+        guard paths.isEmpty else {
+            throw DatasetEditError.changedSince(dataset: destination.name, version: number, paths)
         }
     }
 

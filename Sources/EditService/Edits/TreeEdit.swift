@@ -8,6 +8,8 @@ import ShardReading
 package struct PutTerms: Sendable {
     /// The edit must not replace a file with other content.
     package var addsOnly = false
+    /// The edit must not replace a file that has changed since the version with this number.
+    package var seenVersion: Int?
     /// The result must not depend on stored copies of the payload's blocks.
     package var keepsAllBlocks = false
     /// The ID under which the state remembers the edit, if the request has a key.

@@ -16,6 +16,7 @@ package enum DatasetEditError: CodedError, Equatable {
     case foreignCID(CID, cidOptions: String)
     case lostWrites(draft: String, changeCount: Int)
     case notAbsent(dataset: String, count: Int)
+    case changedSince(dataset: String, version: Int, ConflictingPaths)
     case severalRoots
     case sourceChanged(EditPath)
     case sourceNotFound(CID)
@@ -27,7 +28,7 @@ package enum DatasetEditError: CodedError, Equatable {
         case .noVersion, .sourceNotFound: .pinNotFound
         case .noDraft, .otherDraft, .draftEnded: .draftNotFound
         case .unknownCIDOptions, .foreignCID: .cidOptionsDiffer
-        case .notAbsent, .draftWritten: .preconditionFailed
+        case .notAbsent, .changedSince, .draftWritten: .preconditionFailed
         case .severalRoots: .badCAR
         case .sourceChanged, .lostWrites: .conflict
         case .shardUnavailable, .logUnreachable: .unavailable
@@ -64,6 +65,9 @@ package enum DatasetEditError: CodedError, Equatable {
         case .notAbsent(let dataset, let count):
             "'\(dataset)' has other content at \(count) of the upload's paths, so nothing was "
                 + "stored; omit if-absent to overwrite it"
+        case .changedSince(let dataset, let version, let paths):
+            "'\(dataset)' has changed at \(paths) since version \(version), or that version is "
+                + "deleted, so nothing was stored; check the newer content, and repeat the upload"
         case .severalRoots: "a CAR with a target must have one root; send one upload for each"
         case .sourceChanged(let path):
             "'\(path)' kept changing while it was being moved; retry when its writers have finished"

@@ -150,6 +150,7 @@ package struct AddParameters: Equatable, Sendable {
         add("temporary", target?.isTemporary ?? false, default: false)
         add("dataset-id", target?.datasetID.map { "\($0)" })
         add("if-absent", target?.addsOnly ?? false, default: false)
+        add("if-unchanged-since", target?.seenVersion?.description)
         add("base", base)
         add("base-owner", baseOwner)
         add("content-size", totals.contentByteCount.map { "\($0)" })

@@ -31,7 +31,7 @@ package struct ImportParameters: Equatable, Sendable {
         "ignore", "dereference-symlinks", "opaque-etags", "overwrite",
     ]
     private static let refused = [
-        "draft", "base", "mode", "mtime", "wrap-with-directory", "if-absent",
+        "draft", "base", "mode", "mtime", "wrap-with-directory", "if-absent", "if-unchanged-since",
     ]
 
     package init(parsing items: [QueryItem], now: WallTime) throws(ParameterError) {

@@ -15,12 +15,17 @@ package struct UploadTarget: Equatable, Sendable {
     package var datasetID: Int?
     /// The upload fails if it would replace a file with other content. Not for a draft.
     package var addsOnly = false
+    /// The upload fails if it would replace a file that has changed since the version with this
+    /// number. Not for a draft.
+    package var seenVersion: Int?
     /// The body is the file at `path`, without a form. No query expresses it.
     package var isFile = false
     /// On the file that it replaces. No query expresses it.
     package var condition: EntryCondition?
 
-    static let names = ["target", "draft", "draft-id", "temporary", "dataset-id", "if-absent"]
+    static let names = [
+        "target", "draft", "draft-id", "temporary", "dataset-id", "if-absent", "if-unchanged-since",
+    ]
 
     package init(path: DatasetPath, draft: String? = nil, hasProfile: Bool = false) {
         self.path = path
@@ -42,6 +47,11 @@ package struct UploadTarget: Equatable, Sendable {
             throw .contradiction(
                 "if-absent", "draft", advice: "for one file, send the header If-None-Match: *")
         }
+        let seenVersion = try reader.expectedVersion("if-unchanged-since")
+        if seenVersion != nil, draft != nil {
+            throw .contradiction(
+                "if-unchanged-since", "draft", advice: "for one file, send the header If-Match")
+        }
         // An empty target must not turn an edit into an add, which would drop all other files.
         guard items.contains(where: { $0.name == "target" }) else {
             if let datasetID {
@@ -50,6 +60,11 @@ package struct UploadTarget: Equatable, Sendable {
             }
             if addsOnly {
                 throw .unsupported(name: "if-absent", value: "true", advice: "it requires target")
+            }
+            if let seenVersion {
+                throw .unsupported(
+                    name: "if-unchanged-since", value: "\(seenVersion)",
+                    advice: "it requires target")
             }
             guard let draft else { return nil }
             throw .unsupported(name: "draft", value: draft, advice: "it requires target")
@@ -65,6 +80,7 @@ package struct UploadTarget: Equatable, Sendable {
         target.isTemporary = isTemporary
         target.draftIdentity = draftIdentity
         target.addsOnly = addsOnly
+        target.seenVersion = seenVersion
         return target
     }
 }

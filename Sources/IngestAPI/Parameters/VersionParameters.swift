@@ -77,11 +77,11 @@ package struct VersionParameters: Equatable, Sendable {
 }
 
 extension ParameterReader {
-    mutating func expectedVersion() throws(ParameterError) -> Int? {
+    mutating func expectedVersion(_ name: String = "if-version") throws(ParameterError) -> Int? {
         // An unset shell variable must not remove the condition.
-        guard !isEmpty("if-version") else {
-            throw .invalid(name: "if-version", value: "", expected: "a version number, or 0")
+        guard !isEmpty(name) else {
+            throw .invalid(name: name, value: "", expected: "a version number, or 0")
         }
-        return try number("if-version", in: 0...Int.max)
+        return try number(name, in: 0...Int.max)
     }
 }

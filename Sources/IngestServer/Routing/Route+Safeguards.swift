@@ -9,6 +9,7 @@ extension Route {
         static let ifMatch = Safeguards(rawValue: 1 << 0)
         static let ifNoneMatch = Safeguards(rawValue: 1 << 1)
         package static let ifVersion = Safeguards(rawValue: 1 << 2)
+        /// `if-absent` and `if-unchanged-since`.
         static let ifAbsent = Safeguards(rawValue: 1 << 3)
         static let draftID = Safeguards(rawValue: 1 << 4)
         static let checksums = Safeguards(rawValue: 1 << 5)

@@ -69,6 +69,9 @@ struct Safeguard: Sendable {
             names: ["if-absent"], requirement: .ifAbsent,
             advice: "it applies to uploads; a move or a copy takes If-None-Match: *"),
         Safeguard(
+            names: ["if-unchanged-since"], requirement: .ifAbsent,
+            advice: "it applies to uploads; a removal or a move takes If-Match"),
+        Safeguard(
             names: ["draft-id"], requirement: .draftID,
             advice: "it applies to a write to a draft, its commit and its discard"),
     ]

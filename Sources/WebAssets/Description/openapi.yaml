@@ -45,6 +45,7 @@ paths:
         - {name: target, in: query, description: 'Put the upload at this path of the dataset instead of replacing the dataset. Below a path that ends in a slash, each top-level part keeps its name. CID options default to those of the dataset', schema: {type: string}}
         - {name: dataset-id, in: query, description: 'With a target, the id of GET /edits/target. The upload edits that dataset even after a rename, and fails if it was removed', schema: {type: integer}}
         - &ifAbsent {name: if-absent, in: query, description: 'With a target and no draft: fail with 412 if the upload would replace a file with other content', schema: {type: boolean, default: false}}
+        - &ifUnchangedSince {name: if-unchanged-since, in: query, description: 'With a target and no draft: fail with 412 if a file that the upload writes has changed since the version with this number', schema: {type: integer, minimum: 0}}
         - &replace {name: replace, in: query, description: 'Permits what otherwise fails with would-replace: a single file in place of a directory, or content replaced by a source without files or by an empty file without a declared length', schema: {type: boolean, default: false}}
         - &draft {name: draft, in: query, description: 'Write to this draft instead of creating a version. An upload also needs a target', schema: {type: string, maxLength: 64}}
         - &temporary {name: temporary, in: query, description: 'If this write creates the draft, the ingest scope can discard it, it expires after api.upload-lease without a write, and its commit fails if its data cannot be read', schema: {type: boolean, default: false}}
@@ -127,6 +128,7 @@ paths:
         - *message
         - *ifVersion
         - *ifAbsent
+        - *ifUnchangedSince
         - *replace
         - *batch
         - *erasure
@@ -184,6 +186,7 @@ paths:
         - *message
         - *ifVersion
         - *ifAbsent
+        - *ifUnchangedSince
         - *replace
         - *batch
         - *erasure
