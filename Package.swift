@@ -294,8 +294,8 @@ let package = Package(
         .target(
             name: "FileImport",
             dependencies: [
-                "Chunker", "ImportPipeline", "Importer", "Multiformats", "PosixIO", "Spill",
-                "Unpacking",
+                "CFileSystems", "Chunker", "ImportPipeline", "Importer", "Multiformats", "PosixIO",
+                "Spill", "Unpacking",
             ]),
         .target(
             name: "IngestClient",

@@ -28,29 +28,40 @@ static inline int cfs_suits_direct_writes(int descriptor)
     return (unsigned)volume.f_type == EXT4_SUPER_MAGIC || (unsigned)volume.f_type == XFS_SUPER_MAGIC;
 }
 
-/// Whether a process has a file open or mapped for writing: 1 or 0, or -1 if a lease cannot tell. That is the case on
-/// network file systems, and for the file of another user. The descriptor must be open only for reading.
-static inline int cfs_has_writers(int descriptor)
+/// Whether a file is known to be on a file system of this machine, whose times come from this machine's clock.
+static inline int cfs_is_local(int descriptor)
 {
-    // From <linux/fcntl.h>, which conflicts with <fcntl.h>. OpenZFS has no header.
-    enum { set_signal = 10, set_lease = 1024, zfs_magic = 0x2FC12FC1 };
+    // OpenZFS has no header.
+    enum { zfs_magic = 0x2FC12FC1 };
     struct statfs volume;
-    if (fstatfs(descriptor, &volume) != 0) return -1;
+    if (fstatfs(descriptor, &volume) != 0) return 0;
     switch ((unsigned)volume.f_type) {
     case EXT4_SUPER_MAGIC: case XFS_SUPER_MAGIC: case BTRFS_SUPER_MAGIC: case F2FS_SUPER_MAGIC: case TMPFS_MAGIC:
     case OVERLAYFS_SUPER_MAGIC: case MSDOS_SUPER_MAGIC: case EXFAT_SUPER_MAGIC: case zfs_magic:
-        break;
+        return 1;
     default:
-        return -1;
+        return 0;
     }
+}
+
+/// Whether a process has a file open or mapped for writing: 1 or 0, or -1 if a lease cannot tell. That is the case on
+/// network file systems and OverlayFS, and for the file of another user. The descriptor must be open only for reading.
+static inline int cfs_has_writers(int descriptor)
+{
+    // From <linux/fcntl.h>, which conflicts with <fcntl.h>.
+    enum { set_signal = 10, set_lease = 1024 };
+    if (!cfs_is_local(descriptor)) return -1;
     // A writer that arrives during the lease causes a signal. Unlike SIGIO, this one is ignored.
     if (fcntl(descriptor, set_signal, SIGURG) != 0) return -1;
     if (fcntl(descriptor, set_lease, F_RDLCK) != 0) return errno == EAGAIN ? 1 : -1;
-    return fcntl(descriptor, set_lease, F_UNLCK) == 0 ? 0 : 1;
+    if (fcntl(descriptor, set_lease, F_UNLCK) != 0) return 1;
+    // On OverlayFS, a mapping holds only the file of the upper layer, which the lease does not cover.
+    struct statfs volume;
+    return fstatfs(descriptor, &volume) == 0 && (unsigned)volume.f_type != OVERLAYFS_SUPER_MAGIC ? 0 : -1;
 }
 
-/// Moves an entry to another directory, unless its name is taken there. 0, or -1 with errno set.
-static inline int cfs_rename_to_free_name(int source, const char *name, int target)
+/// Renames an entry, unless the new name is taken. 0, or -1 with errno set.
+static inline int cfs_rename_to_free_name(int source, const char *name, int target, const char *new_name)
 {
-    return (int)syscall(SYS_renameat2, source, name, target, name, RENAME_NOREPLACE);
+    return (int)syscall(SYS_renameat2, source, name, target, new_name, RENAME_NOREPLACE);
 }

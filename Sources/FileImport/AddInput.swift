@@ -64,6 +64,14 @@ package struct AddInput: Sendable {
         }
     }
 
+    /// Whether `selection` admits an entry that has this status.
+    func selects(_ path: @autoclosure () -> [[UInt8]], _ status: FileStatus?) -> Bool {
+        guard let selection else { return true }
+        guard let status, let selected = selection[path()] else { return false }
+        return status.kind == .directory
+            ? selected.kind == .directory : status.isUnchanged(since: selected)
+    }
+
     /// Reads the modes and times that these CID options store.
     package mutating func readAttributes(for overrides: ImportOptions.Overrides) {
         preservesMode = overrides.preserveMode ?? false

@@ -1,3 +1,4 @@
+import CFileSystems
 import PosixIO
 
 /// Finds out what a name in a directory is, and whether the walk includes it. Any thread may use it.
@@ -58,6 +59,7 @@ struct EntryLookup: Sendable {
     func find(_ name: [UInt8], in directory: Directory, at path: [[UInt8]], isEarly: Bool) throws
         -> Finding
     {
+        if let selection = input.selection, selection[path + [name]] == nil { return .ignored }
         let status: FileStatus?
         do {
             status = try loadStatus(name, in: directory)
@@ -67,7 +69,7 @@ struct EntryLookup: Sendable {
             }
             return exclusion
         }
-        guard isSelected(path + [name], status) else { return .ignored }
+        guard input.selects(path + [name], status) else { return .ignored }
         guard let status else { return exclusion(ofUnknown: name, at: path) ?? .missing }
         let isDirectory = status.kind == .directory
         if let exclusion = exclusion(of: name, at: path, isDirectory: isDirectory) {
@@ -100,14 +102,6 @@ struct EntryLookup: Sendable {
             listing.permit = permit
             return .directory(status, listing)
         }
-    }
-
-    /// A special file passes, so that the walk reports it.
-    private func isSelected(_ path: @autoclosure () -> [[UInt8]], _ status: FileStatus?) -> Bool {
-        guard let selection = input.selection, status?.kind != .other else { return true }
-        guard let status, let selected = selection[path()] else { return false }
-        return status.kind == .directory
-            ? selected.kind == .directory : status.isUnchanged(since: selected)
     }
 
     /// The rule that leaves out an entry whose kind is not known, whichever kind it is.
@@ -145,19 +139,24 @@ struct BrokenLink: Error {
 }
 
 extension Directory {
+    /// Otherwise its times may come from another clock, and its inode numbers may change.
+    package var isOnLocalFileSystem: Bool { cfs_is_local(file.number) != 0 }
+
     /// The path of an entry, for messages.
     func location(of name: [UInt8]) -> String { "\(file.path)/\(RawPath(bytes: name))" }
 }
 
 extension FileStatus {
-    func isSameFile(as other: FileStatus) -> Bool {
+    package func isSameFile(as other: FileStatus) -> Bool {
         device == other.device && inode == other.inode
     }
 
-    /// - Parameter ignoringChangeTime: For a file that the caller has renamed.
+    /// It does not compare inode numbers, which some shares change at any time.
+    ///
+    /// - Parameter ignoringChangeTime: For a file that may have been renamed or linked.
     package func isUnchanged(since other: FileStatus, ignoringChangeTime: Bool = false) -> Bool {
         let changed = (changedSeconds, changedNanoseconds)
-        return isSameFile(as: other) && kind == other.kind && byteCount == other.byteCount
+        return kind == other.kind && byteCount == other.byteCount
             && modifiedSeconds == other.modifiedSeconds
             && modifiedNanoseconds == other.modifiedNanoseconds
             && (ignoringChangeTime || changed == (other.changedSeconds, other.changedNanoseconds))

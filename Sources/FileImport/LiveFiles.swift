@@ -79,7 +79,7 @@ package struct LiveFiles: Sendable {
 
 /// A file changed during every attempt to read it.
 package struct FileKeepsChanging: Error, CustomStringConvertible {
-    let path: String
+    package let path: String
 
     package var description: String {
         "\(path) changed during every attempt to read it; add a snapshot, retry when it is no longer "

@@ -1,4 +1,5 @@
 import Chunker
+import Importer
 import PosixIO
 
 package struct SourceSize: Sendable {
@@ -36,6 +37,9 @@ package struct SourceScan {
     private let report: (String) -> Void
     private var failureCount = 0
     private var firstFailure: String?
+    /// Receives the entries that cannot be read if the input keeps going without them. A scan that
+    /// precedes a walk of the same entries can leave them to that walk.
+    package var onUnreadable: (ImportPath, any Error) -> Void = { _, _ in }
 
     package init(report: @escaping (String) -> Void) {
         self.report = report
@@ -52,11 +56,16 @@ package struct SourceScan {
     }
 
     /// Calls `visit` for each readable entry.
-    package mutating func walk(_ input: AddInput, visit: (WalkedEntry) throws -> Void) throws {
-        for walk in input.walks() {
+    @discardableResult
+    package mutating func walk(_ input: AddInput, visit: (WalkedEntry) throws -> Void) throws
+        -> [WalkOmissions]
+    {
+        let walks = input.walks()
+        for walk in walks {
             walk.readsFiles = false
             while let entry = try nextReadableEntry(of: walk) { try visit(entry) }
         }
+        return walks.map(\.omissions)
     }
 
     package mutating func measure(_ input: AddInput) async throws -> SourceSize {
@@ -86,9 +95,11 @@ package struct SourceScan {
             try Task.checkCancellation()
             do {
                 return try walk.next()
-            } catch  where error is FileChanged || error is UnreadableEntry {
-                // The walk that reads the files deals with these.
+            } catch is FileChanged {
+                // The walk that reads the files deals with it.
                 continue
+            } catch let entry as UnreadableEntry {
+                onUnreadable(entry.path, entry.cause)
             } catch {
                 failureCount += 1
                 firstFailure = firstFailure ?? "\(error)"

@@ -62,6 +62,7 @@ package final class TreeWalk {
         var call: PendingCall<OpenedFile>?
     }
 
+    private let input: AddInput
     private let listing: TreeListing
     private let moves: MoveCheck
     private let isLast: Bool
@@ -77,6 +78,7 @@ package final class TreeWalk {
     /// - Parameter moves: Shared by the walks of the input. The last one completes it.
     init(_ tree: AddInput.Tree, of input: AddInput, moves: MoveCheck, isLast: Bool) {
         listing = moves.makeListing(of: tree)
+        self.input = input
         self.moves = moves
         self.isLast = isLast
         latency = CallLatency(input.callOverlap)
@@ -115,10 +117,10 @@ package final class TreeWalk {
         do {
             guard let entry = try complete(next) else { return nil }
             if !entry.status.isSameFile(as: next.listed.status) { moves.noteDeparture() }
-            try moves.noteVisit(entry.status)
+            try moves.noteVisit(of: next.listed, entry.status)
             return entry
         } catch let unreadable as UnreadableEntry {
-            try moves.noteVisit(next.listed.status)
+            try moves.noteVisit(of: next.listed, next.listed.status)
             throw unreadable
         }
     }
@@ -166,7 +168,7 @@ package final class TreeWalk {
         }
     }
 
-    /// `nil` for a file that has vanished.
+    /// `nil` for a file that has vanished, or is no longer as it was selected.
     private func complete(_ entry: Upcoming) throws -> WalkedEntry? {
         let (path, status) = (entry.listed.path, entry.listed.status)
         switch entry.listed.kind {
@@ -179,6 +181,10 @@ package final class TreeWalk {
                 cached: entry.cached)
         case .file:
             guard let opened = try open(entry) else { return nil }
+            // It may have changed while it waited behind other files. An argument cannot be left out.
+            guard entry.listed.parent == nil || input.selects(path.components, opened.status) else {
+                return nil
+            }
             var cached = entry.cached
             if opened.stamp != entry.stamp { cached.prefix = nil }
             return WalkedEntry(

@@ -101,7 +101,7 @@ struct DiskSeamTests {
             "PosixIO/FileDescriptor+Mappings.swift: return repeatingInterrupted { fdatasync(number) } == 0",
         ],
         "returns a file of the client's source to its name": [
-            "CFileSystems/shim.h: return (int)syscall(SYS_renameat2, source, name, target, name, RENAME_NOREPLACE);"
+            "CFileSystems/shim.h: return (int)syscall(SYS_renameat2, source, name, target, new_name, RENAME_NOREPLACE);"
         ],
         "only reads the project of a directory": [
             "PosixIO/FileSystem+Projects.swift: let result = ioctl(directory.number, getExtendedAttributes, &words)"

@@ -38,9 +38,11 @@ package struct DatasetPut: Sendable {
     ///   - options: The parameters of an add, without `name`, `target` and `draft`.
     ///   - defaultProfile: For a new dataset, if `options` has no profile.
     ///   - identity: What distinguishes the source from others when an upload is resumed.
+    ///   - yieldsToLaterWrites: The put fails if one of its paths changes in the dataset from now on.
     package init(
         _ input: AddInput, to destination: String, draft: String?, options: [QueryItem],
-        defaultProfile: ImportProfile, identity: [String], in context: UploadContext
+        defaultProfile: ImportProfile, identity: [String], yieldsToLaterWrites: Bool = false,
+        in context: UploadContext
     ) async throws {
         let client = context.client
         let isArchive = options.contains(QueryItem(name: "format", value: "car"))
@@ -72,6 +74,7 @@ package struct DatasetPut: Sendable {
         let request = [client.addressList, QueryString.encode(parameters.queryItems)]
         // Not part of the identity: the dataset may have been created since the interrupted run.
         parameters.target?.datasetID = datasetID
+        if yieldsToLaterWrites { parameters.target?.seenVersion = target.version ?? 0 }
         self.target = target
         self.input = input
         self.location = location

@@ -3,11 +3,15 @@ import Multiformats
 import Synchronization
 
 /// The CIDs of the files and symlinks of the latest walk of an upload.
-package final class EntryRecord: Sendable {
+final class EntryRecord: Sendable {
     /// A lock, because the handler of an `EntryLog` must be sendable.
     private let entries = Mutex<[[[UInt8]]: CID]>([:])
+    private let resumption = Atomic(false)
 
-    package init() {}
+    /// Whether an earlier process may have stored some of the blocks.
+    var isResumed: Bool { resumption.load(ordering: .relaxed) }
+
+    func noteResumption() { resumption.store(true, ordering: .relaxed) }
 
     var cids: [[[UInt8]]: CID] { entries.withLock { $0 } }
 

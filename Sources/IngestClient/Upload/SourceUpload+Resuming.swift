@@ -45,6 +45,7 @@ extension SourceUpload {
     ///
     /// - Returns: The status of the upload, or of the one that has continued it.
     private mutating func adoptEarlier(_ upload: String) async throws -> UploadStatus? {
+        if current.id == nil { context.record?.noteResumption() }
         current.adopt(upload, hasOtherWriters: true)
         // The blocks of a mirrored root never change.
         history.mayHaveUnusedShards = source.kind != .mirror

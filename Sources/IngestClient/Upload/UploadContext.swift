@@ -26,7 +26,7 @@ package struct UploadContext: Sendable {
     /// Receives every entry except the root.
     package var onEntry: EntryLog.Handler = { _ in }
     /// Unlike `onEntry`, it forgets the entries of a walk that is repeated.
-    package var record: EntryRecord?
+    var record: EntryRecord?
 
     /// - Parameters:
     ///   - retryDuration: How long to retry without progress. `nil` means 10 minutes, but no

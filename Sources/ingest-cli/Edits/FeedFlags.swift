@@ -6,7 +6,9 @@ import IngestClient
 struct FeedFlags: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "Leave out files that have changed within this time, e.g. 2m, or are open for writing.",
+            "Leave files for a later run if they have changed within this time, e.g. 2m, or are "
+                + "open for writing. Without it, --remove-source requires 15s, waits up to a minute "
+                + "for that, and names the files that it leaves.",
             valueName: "duration"))
     var minAge: String?
 
@@ -19,6 +21,12 @@ struct FeedFlags: ParsableArguments {
     @Flag(help: "With --remove-source, replace files that have other content in the dataset.")
     var overwrite = false
 
+    @Flag(
+        help: ArgumentHelp(
+            "With --min-age or --remove-source, also take files that have the temporary names of "
+                + "other programs, such as *.part, *.tmp and .~tmp~."))
+    var includeTemporary = false
+
     /// The option that is in use, for messages.
     private var name: String? { removeSource ? "--remove-source" : minAge.map { _ in "--min-age" } }
 
@@ -28,6 +36,9 @@ struct FeedFlags: ParsableArguments {
     func validate(_ source: SourceFlags, draft: String?) throws {
         if overwrite, !removeSource {
             throw ValidationError("--overwrite requires --remove-source")
+        }
+        if includeTemporary, name == nil {
+            throw ValidationError("--include-temporary requires --min-age or --remove-source")
         }
         guard let name else { return }
         if removeSource, draft != nil {
@@ -43,18 +54,17 @@ struct FeedFlags: ParsableArguments {
     }
 
     /// - Returns: `nil` if the put takes its whole source.
-    func select(from input: AddInput, isDryRun: Bool, report: @escaping (String) -> Void)
-        async throws -> SettledFiles?
-    {
+    func options(for input: AddInput, isDryRun: Bool) throws -> FeedOptions? {
         guard let name else { return nil }
         guard input.stream == nil else {
             throw CommandOutcome(.local, "\(name) applies to files and directories, not to a pipe")
         }
-        let age = try minAge.map { try FlagValue.duration($0, flag: "--min-age") }
-        if let age, age < .seconds(1) {
-            throw CommandOutcome(.local, "--min-age must be at least 1s")
-        }
-        if removeSource, !isDryRun { try SourceRemoval.recover(in: input) }
-        return try await SettledFiles(of: input, minimumAge: age, report: report)
+        var options = FeedOptions()
+        options.minimumAge = try minAge.map { try FlagValue.duration($0, flag: "--min-age") }
+        options.removesSource = removeSource
+        options.overwrites = overwrite
+        options.includesTemporary = includeTemporary
+        options.isDryRun = isDryRun
+        return options
     }
 }

@@ -24,7 +24,8 @@ struct PutCommand: AsyncParsableCommand {
             of the source.
 
             With --remove-source, a file is always at the source, in the dataset, or in both. A file \
-            whose path has other content in the dataset is named and stays, and the exit code is 3.
+            that cannot be stored or deleted, for example because its path has other content in the \
+            dataset, is named and stays. The other files are moved, and the exit code is 3.
 
             Examples:
               ingest-cli put cover.jpg photos/2025/
@@ -106,26 +107,21 @@ struct PutCommand: AsyncParsableCommand {
         defer { inputs[0].stream?.terminateCommand() }
         inputs[0].readsLargeFilesSerially = transferFlags.streams == 1
         let identity = try sourceFlags.identity(of: inputs[0], ignoring: rules, isWrapped: false)
-        var isPartial = false
-        let settled = try await feed.select(from: inputs[0], isDryRun: edit.dryRun) {
-            Console.notify("skipped \($0)")
-            isPartial = true
-        }
-        // Several sources keep their names, even if only one of them has settled.
-        if settled != nil, sources.count > 1, !destination.hasSuffix("/") { destination += "/" }
+        let feedOptions = try feed.options(for: inputs[0], isDryRun: edit.dryRun)
         try await service.withClient { client in
             let context = try makeContext(client)
-            func prepare(_ input: AddInput) async throws -> DatasetPut {
+            func prepare(_ input: AddInput, _ context: UploadContext) async throws -> DatasetPut {
                 try await DatasetPut(
                     input, to: destination, draft: draft, options: try options(),
-                    defaultProfile: ImportFlags.defaultProfile, identity: identity, in: context)
+                    defaultProfile: ImportFlags.defaultProfile, identity: identity,
+                    yieldsToLaterWrites: feed.overwrite, in: context)
             }
-            if let settled {
-                let isComplete = try await put(settled, context, preparing: prepare)
-                if isPartial || !isComplete { throw CommandOutcome(.partial, nil) }
-                return
+            if let feedOptions {
+                destination = try await feedOptions.destination(
+                    destination, of: inputs[0], in: context)
+                return try await runFeed(inputs[0], feedOptions, context, preparing: prepare)
             }
-            let put = try await prepare(inputs[0])
+            let put = try await prepare(inputs[0], context)
             let omissions =
                 try await edit.dryRun ? preview(put, client) : upload(put, client).omissions
             if !edit.dryRun { SourceFlags.warnIfEmpty(inputs[0]) }
@@ -154,9 +150,7 @@ struct PutCommand: AsyncParsableCommand {
         var context = try transferFlags.makeContext(
             client, ProgressBar(isWanted: transferFlags.progress))
         if noBase { context.base = .disabled }
-        // A file is deleted only if this run has read it.
-        context.rehashes = rehash || feed.removeSource
-        if feed.removeSource { context.record = EntryRecord() }
+        context.rehashes = rehash
         context.onEntry = style.printEntry
         return context
     }

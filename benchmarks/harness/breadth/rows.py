@@ -343,7 +343,7 @@ def feed(site: Site, count: int) -> None:
     files, name = site.files(count), site.name()
     ours, peer = site.tree(files), site.tree(files)
     site.compare(
-        lambda: site.cli("put", "--remove-source", ours, name),
+        lambda: site.cli("put", "--min-age", "0", "--remove-source", ours, name),
         lambda: site.rclone("move", peer, f"minio:{name}"),
         writes=True,
     )
