@@ -9,7 +9,9 @@ import catalog
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 RECENT_COMMITS = 20
 # A regression in these guarantees loses data, so it must not wait for the rotation.
-ALWAYS_CHECKED = ('Durable', 'Once and not late', 'Fault tolerant', 'Corruption detected', 'Upgradable')
+ALWAYS_CHECKED = (
+    'Durable', 'A source is deleted only for a good copy', 'Once and not late', 'Fault tolerant',
+    'Corruption detected', 'Upgradable')
 # No other test would notice a regression in these counts.
 COST_CHECKS = {'large_transfers_fill_the_lanes_and_read_each_byte_once'}
 # The Python package builds on internals of fsspec, which differ between its oldest and its newest release.

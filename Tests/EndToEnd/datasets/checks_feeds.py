@@ -1,20 +1,17 @@
 """A folder that is emptied while programs write to it, its consumers, and its space (RFC 0063)."""
 
 import json
-import os
-import random
 import shutil
 import subprocess
-import threading
-import time
 
 from calls import bearer, call, with_token
 from catalog import mark
 from client import DONE, LOCAL, NO_SPACE, PARTIAL, REFUSED, Client
 from cluster import MIB, Cluster
-from daemon import CheckFailed, eventually, expect
+from daemon import eventually, expect
 from datasets.checks_edits import put
-from datasets.feed_writers import Writer
+from feeds.sources import files_in
+from feeds.trial import stored_files
 from forms import random_bytes
 from manual import Shell, examples
 from standing import ANY_ERROR, expects_errors
@@ -33,102 +30,14 @@ def team_daemon(bench, quota='8MiB'):
     return bench.daemon('--token-file', str(tokens), headers=bearer(ADMIN))
 
 
-def files_in(folder):
-    return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob('*') if path.is_file()}
-
-
-def stored_files(bench, client, reference):
-    shutil.rmtree(folder := bench.directory / 'stored', ignore_errors=True)
-    client.run('get', reference, '-o', folder, status=(DONE, REFUSED))
-    return files_in(folder)
-
-
-class Feed:
-    """Two overlapping loops of `put --remove-source` beside writers, with kills of the clients and the daemon."""
-
-    def __init__(self, bench, daemon, seed):
-        self._bench, self._daemon, self._random = bench, daemon, random.Random(seed)
-        self._client, self._name = Client(bench, daemon.api), f'feed-{seed}'
-        self._folder = bench.directory / self._name
-        (self._folder / 'sub').mkdir(parents=True)
-        self._writers = [Writer(self._folder, f'{seed}-{number}') for number in range(3)]
-        # With --overwrite, a file whose name was reused is in an earlier version.
-        self._options = ['--overwrite'] if seed % 3 == 0 else []
-
-    def run(self):
-        threads = [threading.Thread(target=writer.run) for writer in self._writers]
-        for thread in threads:
-            thread.start()
-        try:
-            for _ in range(3):
-                self._interrupt([self._start(), self._start()])
-        finally:
-            for writer, thread in zip(self._writers, threads, strict=True):
-                writer.stop()
-                thread.join()
-        self._expect_nothing_lost()
-        self._start().end((DONE, PARTIAL))
-        self._expect_nothing_lost()
-        left = files_in(self._folder)
-        stored = stored_files(self._bench, self._client, self._name)
-        expect(
-            all(stored.get(path, content) != content for path, content in left.items()),
-            'files without a conflict are still at the source: %s',
-            sorted(left),
-        )
-        expect(not self._options or not left, '--overwrite has left %s', sorted(left))
-
-    def _start(self):
-        return self._client.start('put', '--remove-source', *self._options, self._folder, self._name)
-
-    def _interrupt(self, commands):
-        fault = self._random.choice(['none', 'client', 'client', 'removal', 'removal', 'daemon'])
-        if fault == 'removal':
-            while commands[0].process.poll() is None and not (self._folder / '.ingest-cli-removing').exists():
-                time.sleep(0.002)
-        time.sleep(self._random.uniform(0, 0.12 if fault == 'removal' else 0.5))
-        if fault == 'daemon':
-            self._daemon.kill()
-            self._daemon.start(f'127.0.0.1:{self._daemon.api.port}')
-        elif fault != 'none':
-            commands[0].process.kill()
-        for command in commands:
-            _, error = command.process.communicate()
-            expect(command.process.returncode >= 0 or command.process.returncode == -9, 'a crash: %s', error)
-
-    def _expect_nothing_lost(self):
-        contents = list(files_in(self._folder).values())
-        response = self._daemon.api.request('GET', f'/catalog/{self._name}/versions')
-        numbers = [json.loads(line)['version'] for line in response.body.splitlines()] if response.status == 200 else []
-        for number in numbers if self._options else numbers[:1]:
-            contents += stored_files(self._bench, self._client, f'{self._name}@{number}').values()
-        found = {line for content in contents for line in content.splitlines()}
-        for writer in self._writers:
-            expect(not writer.error, 'a writer has failed: %s', writer.error)
-            expect(not (lost := [record for record in writer.records if record not in found]), 'lost: %s', lost[:5])
-
-
-@expects_errors(ANY_ERROR)
-@mark('full', reduced=True, timeout=7200)
-def every_written_byte_is_in_the_dataset_or_at_the_source(bench):
-    count = int(os.environ.get('FEED_SEEDS', bench.scaled(30, reduced=3)))
-    with bench.daemon() as daemon:
-        for seed in range(bench.options.seed, bench.options.seed + count):
-            try:
-                Feed(bench, daemon, seed).run()
-            except CheckFailed as error:
-                raise CheckFailed(f'seed {seed}: {error}') from error
-    bench.note = f'{count} seeds'
-
-
 @mark('ci')
 def open_young_and_conflicting_files_stay_at_the_source(bench):
     (folder := bench.directory / 'incoming').mkdir()
     with team_daemon(bench) as daemon:
         client = Client(bench, with_token(daemon, LAB))
-        words = ('put', '--remove-source', folder, 'lab-scope/raw')
+        words = ('put', '--remove-source', folder, 'lab-scope/raw', '--min-age', '0')
         (folder / 'done').write_bytes(b'done')
-        notes = client.run(*words, '--min-age', '1h')[1]
+        notes = client.run(*words[:-1], '1h')[1]
         expect('left 1 file for a later run' in notes, 'a young file is not reported: %s', notes)
         with open(folder / 'growing', 'wb', buffering=0) as growing:
             growing.write(b'half')
@@ -323,7 +232,6 @@ def the_examples_of_the_guide_to_feeds_run(bench):
 
 
 CHECKS = [
-    every_written_byte_is_in_the_dataset_or_at_the_source,
     open_young_and_conflicting_files_stay_at_the_source,
     a_follower_outlives_a_restart_and_the_loss_of_its_server,
     a_follower_waits_for_its_server_and_its_dataset,
