@@ -50,9 +50,8 @@ struct SourceClock {
             devices[device] = reading
             return reading
         } catch {
-            // Nothing can be deleted from a directory that is not writable.
-            let mayDelete = removesSource && ![EACCES, EPERM, EROFS].contains(error.code)
-            let reading: Reading = mayDelete ? .unknown : .local
+            // The error does not show whether files can be deleted: SSHFS reports a full disk as EPERM.
+            let reading: Reading = removesSource ? .unknown : .local
             failures[directory.file.path] = reading
             return reading
         }

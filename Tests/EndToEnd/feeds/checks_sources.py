@@ -134,6 +134,19 @@ def a_resumed_upload_is_read_back_before_its_source_is_deleted(bench):
 
 
 @mark('ci')
+def a_run_watches_the_files_of_a_share_whose_clock_it_cannot_read(bench):
+    with bench.daemon() as daemon, sources.share(bench.directory / 'share', -HOUR, is_full=True) as source:
+        write(source.written, {'scan': b'first half'})
+        run = Client(bench, daemon.api).start('put', '--min-age', '10m', '--remove-source', source.folder, 'scope')
+        try:
+            notice = run.process.stderr.readline().decode()
+        finally:
+            run.process.kill()
+            run.process.communicate()
+        expect('waiting up to 600s' in notice and files_in(source.written), 'it trusts its own clock: %s', notice)
+
+
+@mark('ci')
 def an_add_reports_no_move_when_inode_numbers_change(bench):
     with bench.daemon() as daemon, sources.share(bench.directory / 'share', seconds_ahead=HOUR) as source:
         write(source.written, {f'd{number % 20}/{number}': b'%d' % number for number in range(1000)})
@@ -171,6 +184,7 @@ CHECKS = [
     a_file_that_cannot_be_moved_is_named_and_stops_no_other,
     links_globs_and_repeated_deliveries_are_moved_under_their_names,
     a_resumed_upload_is_read_back_before_its_source_is_deleted,
+    a_run_watches_the_files_of_a_share_whose_clock_it_cannot_read,
     an_add_reports_no_move_when_inode_numbers_change,
     the_feed_of_the_guide_leaves_rsync_and_a_slow_writer_unharmed,
 ]

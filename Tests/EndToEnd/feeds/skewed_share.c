@@ -1,6 +1,6 @@
 // A FUSE view of a directory, like a share whose server has another clock. As on SSHFS, the change time is the
 // modification time, there are no leases, and inode numbers change: here ten times per second.
-// Usage: skewed_share BACKING MOUNTPOINT SECONDS_AHEAD
+// Usage: skewed_share BACKING MOUNTPOINT SECONDS_AHEAD [full]
 #define FUSE_USE_VERSION 31
 #define _GNU_SOURCE
 #include <dirent.h>
@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-static int backing;
+static int backing, is_full;
 static long seconds_ahead;
 static const char *relative(const char *path) { return path[1] ? path + 1 : "."; }
 static int result(long value) { return value < 0 ? -errno : (int)value; }
@@ -45,6 +45,8 @@ static int list(const char *path, void *out, fuse_fill_dir_t add, off_t offset, 
 }
 
 static int create(const char *path, mode_t mode, struct fuse_file_info *file) {
+    // That is how SSHFS reports a full disk.
+    if (is_full && file->flags & O_CREAT) return -EPERM;
     int descriptor = openat(backing, relative(path), file->flags, mode);
     file->fh = descriptor;
     return descriptor < 0 ? -errno : 0;
@@ -65,7 +67,8 @@ static int move(const char *from, const char *to, unsigned flags) {
 }
 
 int main(int count, char **arguments) {
-    if (count != 4) return 2;
+    if (count < 4) return 2;
+    is_full = count > 4;
     backing = open(arguments[1], O_RDONLY | O_DIRECTORY);
     seconds_ahead = atol(arguments[3]);
     struct fuse_operations operations = {

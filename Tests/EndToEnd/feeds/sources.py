@@ -79,12 +79,12 @@ def small_disk(directory):
 
 
 @contextlib.contextmanager
-def share(directory, seconds_ahead):
+def share(directory, seconds_ahead, is_full=False):
     """The writers are on the server, so only the age protects their files."""
     if os.geteuid() or not os.access('/dev/fuse', os.W_OK):
         raise InputMissing('cannot mount a share: that needs root and FUSE')
     served, folder = _make_directories(directory, 'served', 'incoming')
-    server = subprocess.Popen([_share_program(directory.parent), served, folder, str(seconds_ahead)])
+    server = subprocess.Popen([_share_program(directory.parent), served, folder, str(seconds_ahead), *['full'] * is_full])
     try:
         eventually(lambda: os.path.ismount(folder), 'the share is not mounted')
         yield Source(served, folder, ('--min-age', '1h'), ('--min-age', '1h'), is_share=True)
