@@ -61,7 +61,10 @@ struct SourceClock {
         let name = WorkName.makeProbe()
         // The next run that removes its source deletes a probe that is left.
         defer { try? directory.remove(name, isDirectory: false) }
-        let status = try directory.createFile(name).loadStatus()
+        let file = try directory.createFile(name)
+        let status = try file.loadStatus()
+        // rclone would store an empty file only after its deletion. A full disk needs no content.
+        try? file.writeAll([0], at: 0)
         return .share(time: status.changeTime, readAt: .now)
     }
 }

@@ -16,7 +16,7 @@ enum WorkName {
         name == folder || name.starts(with: asidePrefix) || name.starts(with: probePrefix)
     }
 
-    /// For an empty file that shows the clock of a share.
+    /// For a file that shows the clock of a share.
     static func makeProbe() -> [UInt8] { probePrefix + makeID() }
 
     /// Gives a file a name that no writer uses. It stays in its directory, which needs no new inode
