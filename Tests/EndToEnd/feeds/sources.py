@@ -84,7 +84,8 @@ def share(directory, seconds_ahead, is_full=False):
     if os.geteuid() or not os.access('/dev/fuse', os.W_OK):
         raise InputMissing('cannot mount a share: that needs root and FUSE')
     served, folder = _make_directories(directory, 'served', 'incoming')
-    server = subprocess.Popen([_share_program(directory.parent), served, folder, str(seconds_ahead), *['full'] * is_full])
+    options = [str(seconds_ahead), 'full'] if is_full else [str(seconds_ahead)]
+    server = subprocess.Popen([_share_program(directory.parent), served, folder, *options])
     try:
         eventually(lambda: os.path.ismount(folder), 'the share is not mounted')
         yield Source(served, folder, ('--min-age', '1h'), ('--min-age', '1h'), is_share=True)
