@@ -48,6 +48,8 @@ package struct Feed {
     /// The settled files that have been neither deleted nor named.
     private var remaining: Set<Path>
     private var hasSent = false
+    /// The smallest file that did not fit into the space or the quota. No larger one is tried.
+    private var oversize: (byteCount: Int, refusal: any Error)?
 
     package static func run(
         _ source: AddInput, _ options: FeedOptions, in context: UploadContext,
@@ -64,12 +66,16 @@ package struct Feed {
             send: send, result: findings.report(options, to: context.notify), remaining: Set(paths))
         var batches = [Batch(paths: paths)]
         while let batch = batches.popLast() { batches += try await feed.store(batch) }
+        if let oversize = feed.oversize, !feed.hasSent, feed.result.removedCount == 0 {
+            throw oversize.refusal
+        }
         return feed.finish()
     }
 
     /// - Returns: What has to be tried again.
     private mutating func store(_ given: Batch) async throws -> [Batch] {
         var batch = given
+        skipOversizeFiles(in: &batch)
         var isPrepared = false
         do {
             guard var put = try await makePut(of: batch.paths) else { return [] }
@@ -191,6 +197,9 @@ package struct Feed {
             return [retrying(batch.paths.filter { $0 != path }, attemptCount: batch.attemptCount)]
         }
         guard let refusal = cause as? ClientError else { throw error }
+        if [.noSpace, .quotaExceeded].contains(refusal.errorCode) {
+            return divideBySize(batch, after: error, because: refusal.description)
+        }
         let attemptCount = batch.attemptCount + 1
         if Self.mayBeRace(refusal), attemptCount < Self.attemptLimit {
             return [retrying(batch.paths, attemptCount: attemptCount)]
@@ -207,6 +216,37 @@ package struct Feed {
         let isOccupied = refusal.errorCode == .preconditionFailed && !options.overwrites
         skip(paths[0], because: isOccupied ? Self.otherContent : refusal.description)
         return []
+    }
+
+    /// Tries the smaller files first, and then the largest, which have half of the bytes.
+    private mutating func divideBySize(
+        _ batch: Batch, after refusal: any Error, because reason: String
+    ) -> [Batch] {
+        var smaller = batch.paths.sorted { files.byteCount(of: $0) < files.byteCount(of: $1) }
+        guard smaller.count > 1 else {
+            for path in smaller {
+                oversize = (files.byteCount(of: path), refusal)
+                skip(path, because: reason)
+            }
+            return []
+        }
+        var larger: [Path] = []
+        var wantedByteCount = smaller.reduce(0) { $0 + files.byteCount(of: $1) } / 2
+        while larger.count < batch.paths.count / 2, wantedByteCount >= 0 {
+            let path = smaller.removeLast()
+            wantedByteCount -= files.byteCount(of: path)
+            larger.append(path)
+        }
+        return [larger, smaller].map { retrying($0, attemptCount: batch.attemptCount) }
+    }
+
+    private mutating func skipOversizeFiles(in batch: inout Batch) {
+        guard let limit = oversize?.byteCount else { return }
+        let skipped = batch.paths.filter { files.byteCount(of: $0) >= limit }
+        batch.paths.removeAll { files.byteCount(of: $0) >= limit }
+        for path in Self.sorted(skipped) {
+            skip(path, because: "a file of this size does not fit; free space, or raise the quota")
+        }
     }
 
     private static func mayBeRace(_ refusal: ClientError) -> Bool {

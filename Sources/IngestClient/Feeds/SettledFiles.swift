@@ -24,6 +24,8 @@ struct SettledFiles: Sendable {
         }
     }
 
+    func byteCount(of path: Path) -> Int { statuses[path]?.byteCount ?? 0 }
+
     /// The source without its other entries; `nil` if nothing is left.
     func input(limitedTo paths: some Sequence<Path>) -> AddInput? {
         var selected: [Path: FileStatus] = [:]

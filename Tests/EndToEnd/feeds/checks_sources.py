@@ -5,8 +5,10 @@ import os
 import shutil
 import subprocess
 import time
+from pathlib import Path
 
 from catalog import mark
+from cli.checks_client_views import admin_settings
 from client import DONE, LOCAL, PARTIAL, Client, Command
 from daemon import CheckFailed, CheckSkipped, InputMissing, eventually, expect
 from feeds import sources
@@ -86,6 +88,36 @@ def a_file_that_cannot_be_moved_is_named_and_stops_no_other(bench):
             expect(client.run('cat', f'scope/raw/fresh-{number}')[0] == 'fresh', '%s stores nothing', options)
             is_deleted = not (folder / f'fresh-{number}').exists()
             expect(is_deleted == ('--remove-source' in options), '%s has left %s', options, os.listdir(folder))
+
+
+def expect_that_the_small_files_are_moved(bench, client):
+    folder = bench.directory / 'incoming'
+    small = {f'scan-{number}': random_bytes(number, 1 << 20) for number in range(6)}
+    large = {'a-movie': random_bytes('a', 48 << 20), 'z-movie': random_bytes('z', 50 << 20)}
+    write(folder, large)
+    for delivered in small, {'later': b'later'}:
+        write(folder, delivered)
+        notes = client.run(*FEED, '--shard-size', '4MiB', folder, 'scope/raw', status=PARTIAL)[1]
+        expect(all(f'{folder}/{name}' in notes for name in large), 'the large files are not named: %s', notes)
+        expect(files_in(folder) == large, 'the source has %s', sorted(files_in(folder)))
+    expect(stored_files(bench, client, 'scope/raw') == small | {'later': b'later'}, 'the small files are not stored')
+
+
+@expects_errors(ANY_ERROR)
+@mark('ci')
+def a_file_that_exceeds_the_space_stops_no_other(bench):
+    with bench.daemon(environment={'INGESTD_STORAGE_CAPACITY': '40MiB'}) as daemon:
+        expect_that_the_small_files_are_moved(bench, Client(bench, daemon.api))
+
+
+@mark('ci')
+def a_file_that_exceeds_the_quota_stops_no_other(bench):
+    environment, headers = admin_settings(bench)
+    with bench.daemon(environment=environment, headers=headers) as daemon:
+        client = Client(bench, daemon.api)
+        token = client.run('tokens', 'add', 'read,ingest', '--name', 'lab', '--quota', '40MiB')[0].strip()
+        Path(client.environment['INGEST_TOKEN_FILE']).write_text(token)
+        expect_that_the_small_files_are_moved(bench, client)
 
 
 @mark('ci')
@@ -182,6 +214,8 @@ def the_feed_of_the_guide_leaves_rsync_and_a_slow_writer_unharmed(bench):
 CHECKS = [
     a_source_is_deleted_only_for_a_good_copy,
     a_file_that_cannot_be_moved_is_named_and_stops_no_other,
+    a_file_that_exceeds_the_space_stops_no_other,
+    a_file_that_exceeds_the_quota_stops_no_other,
     links_globs_and_repeated_deliveries_are_moved_under_their_names,
     a_resumed_upload_is_read_back_before_its_source_is_deleted,
     a_run_watches_the_files_of_a_share_whose_clock_it_cannot_read,
