@@ -51,6 +51,16 @@ package final class ServiceClient: Sendable {
         }
     }
 
+    /// See `SendBacklog.fillsShortLink`.
+    var fillsShortLink: Bool {
+        get async {
+            for endpoint in selector.endpoints where await endpoint.backlog.fillsShortLink {
+                return true
+            }
+            return false
+        }
+    }
+
     /// The address in use, for messages.
     package var address: String { selector.current.address }
 

@@ -61,6 +61,17 @@ struct StreamDemandTests {
         #expect(count(afterBacklogs: backlogs) == 8)
     }
 
+    @Test func aFullLocalLinkOpensNoStreamEvenIfTheServerPauses() {
+        var demand = StreamDemand(limit: 32)
+        let start = ContinuousClock.now
+        for step in 0..<100 {
+            demand.noteFirstWait(
+                backlogByteCount: (30 << 20) - step * (256 << 10), isLinkFull: step % 5 != 4,
+                at: start + .milliseconds(10 * step))
+        }
+        #expect(demand.streamCount == 2)
+    }
+
     @Test func aFastLinkWithASlowSyncOpensNoStream() {
         #expect(count(afterBacklogs: [24, 20, 16, 12, 8, 4, 0, 0, 0, 0, 0]) == 2)
     }

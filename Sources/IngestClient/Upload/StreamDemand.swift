@@ -18,6 +18,8 @@ struct StreamDemand {
     private let rateLimit: Int
     private let slowLinkStreamCount: Int
     private var firstByteTime: Instant?
+    /// The first waits in which the link was full, less those in which something else held bytes back.
+    private var fullLinkVotes = 0
     /// The start of the current step. Socket buffers of any size only delay it.
     private var step: (time: Instant, backlogByteCount: Int)?
     private var sample: (start: Instant, acknowledgedByteCount: Int)?
@@ -51,8 +53,11 @@ struct StreamDemand {
 
     /// Call it repeatedly while a unit waits, from the first byte until the first acknowledgement.
     ///
-    /// - Parameter backlogByteCount: What waits for room in the sockets.
-    mutating func noteFirstWait(backlogByteCount: Int, at now: Instant) {
+    /// - Parameters:
+    ///   - backlogByteCount: What waits for room in the sockets.
+    ///   - isLinkFull: The link is short and narrow, so that more streams would gain nothing.
+    mutating func noteFirstWait(backlogByteCount: Int, isLinkFull: Bool = false, at now: Instant) {
+        if backlogByteCount > 0 { fullLinkVotes += isLinkFull ? 1 : -1 }
         let start = firstByteTime ?? now
         firstByteTime = start
         let stepByteCount = Self.slowStep.byteCount * streamCount
@@ -66,7 +71,7 @@ struct StreamDemand {
         guard now - last.time >= Self.slowStep.duration || now - start >= Self.slowUnitDuration
         else { return }
         let useful = min(limit, slowLinkStreamCount, rateLimit / Self.leastBytesPerSecond)
-        guard useful > streamCount else { return }
+        guard useful > streamCount, fullLinkVotes <= 0 else { return }
         streamCount = useful
         sampleByteCount = StreamUnit.fullByteCount
         sample = (now, 0)

@@ -184,7 +184,9 @@ final class StreamGroup: LeafStreams {
         else {
             return
         }
-        demand.noteFirstWait(backlogByteCount: await context.client.backlogByteCount, at: .now)
+        let backlogByteCount = await context.client.backlogByteCount
+        let isLinkFull = await context.client.fillsShortLink
+        demand.noteFirstWait(backlogByteCount: backlogByteCount, isLinkFull: isLinkFull, at: .now)
     }
 
     private func start(_ stream: UploadStream) {
