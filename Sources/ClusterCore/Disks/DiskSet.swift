@@ -67,7 +67,8 @@ final class DiskSet: Sendable {
     /// - Throws: `StateRolledBack`.
     func checkState() async throws {
         let deadline = ContinuousClock.now + Self.startTimeout
-        while listed.contains(where: { $0.isOpening && $0.report.disk == nil }), .now < deadline {
+        // Disks that share a file system must all be known before the first measures its capacity.
+        while listed.contains(where: { $0.isOpening && $0.report.pool == nil }), .now < deadline {
             try await Task.sleep(for: .milliseconds(5))
         }
         var newer: [String] = []

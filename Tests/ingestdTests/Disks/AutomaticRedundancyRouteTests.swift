@@ -1,3 +1,4 @@
+import Foundation
 import HTTPTypes
 import IngestAPI
 import Multiformats
@@ -84,6 +85,26 @@ import Testing
             try await api.perform(.post, "/catalog/ml-data?replication=auto", as: "ml")
             #expect(try await unprotected(api, as: "ml").isEmpty)
             #expect(try await unprotected(api).first?.message.hasSuffix("in private") == true)
+        }
+    }
+
+    /// The first disk would otherwise take the whole file system, and make the others look small.
+    @Test func disksOnOneFileSystemGetEqualCapacitiesEvenIfSomeOpenLate() async throws {
+        try await InProcessAPI.run(diskCount: 4) { configuration in
+            for disk in configuration.disks.paths.dropFirst() {
+                for number in 0..<3000 {
+                    let leftover = "\(disk)/staging/\(number)"
+                    #expect(throws: Never.self) {
+                        try FileManager.default.createDirectory(
+                            atPath: leftover, withIntermediateDirectories: true)
+                    }
+                }
+            }
+        } _: { api in
+            let sizes = try await api.daemon.peer.driver.read {
+                $0.holders.map(\.capacityByteCount)
+            }
+            #expect(try #require(sizes.max()) < #require(sizes.min()) * 5 / 4)
         }
     }
 
