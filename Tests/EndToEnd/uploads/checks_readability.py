@@ -294,7 +294,7 @@ def every_route_stores_a_readable_file_or_nothing(bench):
                 except CheckFailed as error:
                     failures.append(f'{case}: {error}')
         site.daemon.stop()
-    expect(not failures, '%d of %d seeds failed:\n%s', len(failures), count, '\n'.join(failures))
+    expect(not failures, '%d of %d seeds failed: %s', len(failures), count, '\n'.join(failures))
     bench.note = f'{count} seeds: {dict(outcomes)}'
 
 
