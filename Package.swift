@@ -389,8 +389,8 @@ let package = Package(
             name: "ClusterCoreTests",
             dependencies: [
                 "AsyncSupport", "ClusterCore", "ErasureCoding", "Multiformats", "PeerRuntime",
-                "Pinset", "PosixIO", "Recovery", "ReplicatedLog", "ShardPlanner", "ShardStorage",
-                "StorageTestSupport",
+                "Pinset", "PosixIO", "Recovery", "ReplicatedLog", "SeededRandom", "ShardPlanner",
+                "ShardStorage", "StorageTestSupport",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),

@@ -7,13 +7,16 @@ package final class AsyncLock: Sendable {
     /// The holder, followed by the waiters. A mutex keeps `unlock` synchronous, for `defer`.
     private let queue = Mutex<[Grant]>([])
 
+    /// Stands for a holder that has not waited, so that an uncontended lock allocates nothing.
+    private static let immediate = Grant()
+
     package init() {}
 
     package var isLocked: Bool { queue.withLock { !$0.isEmpty } }
 
     /// - Throws: If the task is cancelled while another task holds the lock.
     package func lock() async throws(CancellationError) {
-        let grant = enqueue()
+        guard let grant = enqueue() else { return }
         do {
             try await grant.value(ifCancelled: CancellationError())
         } catch {
@@ -26,7 +29,7 @@ package final class AsyncLock: Sendable {
     /// For clean-up that must also run in a cancelled task.
     package func lockIgnoringCancellation() async {
         // Only a cancellation handler fails a grant, and this wait installs none.
-        try? await enqueue().value()
+        try? await enqueue()?.value()
     }
 
     package func unlock() {
@@ -41,10 +44,13 @@ package final class AsyncLock: Sendable {
         return try await body()
     }
 
-    private func enqueue() -> Grant {
-        let grant = Grant()
-        grantNext { $0.append(grant) }
-        return grant
+    /// - Returns: `nil` if the caller has the lock already.
+    private func enqueue() -> Grant? {
+        queue.withLock { queue in
+            let grant = queue.isEmpty ? nil : Grant()
+            queue.append(grant ?? Self.immediate)
+            return grant
+        }
     }
 
     private func grantNext(after change: (inout [Grant]) -> Void) {

@@ -23,11 +23,12 @@ extension ServiceClient {
     ///   - key: With the same one it is the same upload, however often this is called.
     ///   - predecessor: The upload whose sealed shards it takes over.
     ///   - leader: The upload that it joins as a stream.
+    ///   - isRepeatable: The stream's blocks can be sent again if its open shard is lost.
     /// - Returns: The upload's ID.
     func openUpload(
         _ parameters: AddParameters, byteCount: Int? = nil, lease: Duration? = nil, key: String,
         continuing predecessor: String? = nil, joining leader: String? = nil,
-        blockCount: Int? = nil, warn: (String) -> Void = { _ in }
+        isRepeatable: Bool = false, blockCount: Int? = nil, warn: (String) -> Void = { _ in }
     ) async throws -> String {
         var request = request(.POST, APIPath.uploads, parameters.queryItems)
         request.headers.add(contentsOf: parameters.terms.headers)
@@ -40,6 +41,7 @@ extension ServiceClient {
             request.headers.replaceOrAdd(name: "Upload-Continues", value: predecessor)
         }
         if let leader { request.headers.replaceOrAdd(name: "Upload-Joins", value: leader) }
+        if isRepeatable { request.headers.replaceOrAdd(name: "Upload-Repeatable", value: "?1") }
         if let blockCount {
             request.headers.replaceOrAdd(name: "Upload-Blocks", value: "\(blockCount)")
         }

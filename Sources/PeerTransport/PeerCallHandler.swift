@@ -155,6 +155,11 @@ final class PeerCallHandler: ChannelDuplexHandler {
         }
         exchange?.lastProgress = .now()
         switch unwrapInboundIn(data) {
+        case .head(let head) where head.status.code < 200:
+            let offset = head.headers.first(name: ShardTransfer.Continuation.offsetHeader)
+            if let offset = offset.flatMap({ Int($0) }) {
+                exchange?.call.body?.confirm(upTo: offset)
+            }
         case .head(let head):
             let isDrained = exchange?.call.sink != nil && head.status == .ok
             exchange?.response = ResponseAssembler(head, byteLimit: isDrained ? nil : limit)
@@ -221,7 +226,9 @@ final class PeerCallHandler: ChannelDuplexHandler {
         }
         let deadline = exchange.response == nil ? exchange.deadline : .distantFuture
         guard let timeout = exchange.call.stallTimeout else { return (deadline, .responseTimeout) }
-        let isBlocked = isDraining || isWriting && !exchange.isSent
+        // The producer of a confirmed body may be waiting for another receiver.
+        let isConfirmed = exchange.call.body?.confirmationByteCount != nil
+        let isBlocked = isDraining || !exchange.isSent && (isWriting || isConfirmed)
         let stall = (isBlocked ? .now() : exchange.lastProgress) + TimeAmount(timeout)
         return stall < deadline ? (stall, .stalled) : (deadline, .responseTimeout)
     }

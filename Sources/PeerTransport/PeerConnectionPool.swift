@@ -157,7 +157,8 @@ final class PeerConnectionPool: Sendable {
                     try pipeline.addHandler(
                         NIOSSLClientHandler(context: context, serverHostname: name))
                     try pipeline.addHandler(HTTPRequestEncoder())
-                    try pipeline.addHandler(ByteToMessageHandler(HTTPResponseDecoder()))
+                    let decoder = HTTPResponseDecoder(informationalResponseStrategy: .forward)
+                    try pipeline.addHandler(ByteToMessageHandler(decoder))
                     try pipeline.addHandler(
                         PeerCallHandler(expecting: peer, handshakeDeadline: deadline))
                 }

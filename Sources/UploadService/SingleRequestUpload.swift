@@ -184,7 +184,7 @@ package final class SingleRequestUpload {
         try await maker.withNewSession(
             id, request.parameters, author: request.author,
             expectedByteCount: request.expectedByteCount,
-            isResumable: false, log: request.log
+            isResumable: false, isRepeatable: request.expectedByteCount != nil, log: request.log
         ) { session in
             session.report = request.report
             let source = try makeSource(session)

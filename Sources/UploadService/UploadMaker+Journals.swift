@@ -16,7 +16,8 @@ extension UploadMaker {
         let parameters = try opening.parameters()
         return try await withNewSession(
             id, parameters, author: opening.author, expectedByteCount: opening.length,
-            isResumable: true, leaseSeconds: opening.isLocalJob == true ? nil : leaseSeconds,
+            isResumable: true, isRepeatable: opening.isRepeatable == true,
+            leaseSeconds: opening.isLocalJob == true ? nil : leaseSeconds,
             continuing: opening.predecessor.flatMap { UploadID($0) },
             joining: opening.leader.flatMap { UploadID($0) }, holdsBase: opening.holdsBase,
             log: log
@@ -249,7 +250,8 @@ extension UploadMaker {
         let session = makeSession(
             id, options, parameters, token: token, base: base, inherited: inherited,
             isIndexed: opening.isIndexed == true,
-            isResumable: true, leader: opening.leader.flatMap { UploadID($0) }, log: log)
+            isResumable: true, isRepeatable: opening.isRepeatable == true,
+            leader: opening.leader.flatMap { UploadID($0) }, log: log)
         return UploadEngine(
             opening, content: try makeContent(parameters, opening, session), session: session,
             journal: journal, quota: journalQuota, workers: peer.storage.workers, log: log)

@@ -55,7 +55,8 @@ package final class UploadMaker: Sendable {
     /// Creates a session for `open` to open. Starts over if the base's layout was replaced meanwhile.
     func withNewSession<Upload>(
         _ id: UploadID, _ parameters: AddParameters, author: String?, expectedByteCount: Int?,
-        isResumable: Bool, leaseSeconds: Int? = nil, continuing predecessor: UploadID? = nil,
+        isResumable: Bool, isRepeatable: Bool, leaseSeconds: Int? = nil,
+        continuing predecessor: UploadID? = nil,
         joining leader: UploadID? = nil, holdsBase: Bool = false, log: Logger,
         open: (UploadSession) async throws -> Upload
     ) async throws -> Upload {
@@ -92,7 +93,8 @@ package final class UploadMaker: Sendable {
                     options.base = layout
                     let session = makeSession(
                         id, options, parameters, token: token, base: base, inherited: inherited,
-                        isResumable: isResumable, leaseSeconds: leaseSeconds,
+                        isResumable: isResumable, isRepeatable: isRepeatable,
+                        leaseSeconds: leaseSeconds,
                         leader: leader, log: log)
                     return try await open(session)
                 }
@@ -134,11 +136,12 @@ package final class UploadMaker: Sendable {
     func makeSession(
         _ id: UploadID, _ options: UploadOptions, _ parameters: AddParameters, token: TokenRecord?,
         base: UploadBase?, inherited: InheritedBlocks? = nil, isIndexed: Bool = true,
-        isResumable: Bool,
+        isResumable: Bool, isRepeatable: Bool = false,
         leaseSeconds: Int? = nil, leader: UploadID? = nil, buffers: Bool = false, log: Logger
     ) -> UploadSession {
         var plan = plan(id, options, parameters, token: token)
         (plan.isResumable, plan.leaseSeconds) = (isResumable, leaseSeconds)
+        plan.isRepeatable = isRepeatable
         plan.leader = leader
         let session = UploadSession(
             plan, in: peer, reader: bases.reader, base: base, inherited: inherited,

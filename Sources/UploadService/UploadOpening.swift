@@ -23,6 +23,8 @@ package struct UploadOpening: Codable, Sendable {
     package var predecessor: String?
     /// For a stream, the upload that it joins.
     package var leader: String?
+    /// The client of a stream can send its blocks again, so only its sealed shards need be durable.
+    package var isRepeatable: Bool?
     package var terms: UploadTerms?
     var inherited: InheritedSelection?
     /// The upload belongs to a job on this peer, so no client could continue it elsewhere.

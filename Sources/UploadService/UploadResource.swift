@@ -252,9 +252,14 @@ package actor UploadResource {
         do {
             return try await load()
         } catch  where Resumability.isDataLost(after: error) {
-            let reason = "the data needed to resume is lost: \(error)"
-            maker.log.error(
-                "cannot resume upload; aborting it",
+            // The journal itself may be what is lost.
+            let isExpected = (try? await maker.opening(of: id))?.isRepeatable == true
+            let reason =
+                isExpected
+                ? "the stream was interrupted before its last shard was stored"
+                : "the data needed to resume is lost: \(error)"
+            maker.log.log(
+                level: isExpected ? .notice : .error, "cannot resume upload; aborting it",
                 metadata: ["upload": "\(id)", "error": "\(reason)"])
             try await maker.abandon(id, reason: reason)
             try await maker.forget(id)

@@ -62,6 +62,7 @@ struct DeliveryMachineTests {
         /// Returns whether the shard was sealed.
         mutating func deliver(
             fragments: [ShardDescription] = [], unreachable: Set<PeerID> = [],
+            neededSourceCount: Int? = nil,
             failing fails: (DeliveryMachine.Send) -> Bool = { _ in false }
         ) throws -> Bool {
             let reservation = try #require(state.reservation(upload, number: 0))
@@ -69,7 +70,8 @@ struct DeliveryMachineTests {
                 upload: upload, number: 0, shard: shard, fragments: fragments,
                 format: .sha256Cells, coordinator: coordinator,
                 streams: DeliveryMachine.streamTargets(
-                    of: reservation, coordinator: coordinator, in: state))
+                    of: reservation, coordinator: coordinator, in: state),
+                neededSourceCount: neededSourceCount)
             var events: [DeliveryMachine.Event] = [.start]
             while let event = events.popLast() {
                 for action in machine.step(event, in: state, unreachable: unreachable) {
@@ -145,6 +147,28 @@ struct DeliveryMachineTests {
         #expect(stored.compactMap(\.target.fragment).sorted() == [0, 1, 2])
         for send in stored {
             #expect(cluster.state.shard(send.file.cid)?.copies.map(\.peer) == [send.target.peer])
+        }
+    }
+
+    @Test(arguments: 0..<16)
+    func withoutASpoolLostFilesAreRebuiltIfEnoughRemain(lostSet: Int) throws {
+        let scheme = try ErasureScheme(dataCount: 2, parityCount: 2)
+        var cluster = try Cluster(peerCount: 6, .erasure(scheme), fileByteCount: 1 << 20)
+        let fragments = try (0..<4).map { try Cluster.file("\($0)", byteCount: 600_000) }
+        let lost = cluster.allocated.enumerated().filter { lostSet >> $0.offset & 1 == 1 }
+            .map(\.element)
+        let kept = Set(cluster.allocated).subtracting(lost)
+        // A holder that seems unreachable may have a file that is needed.
+        let isSealed = try cluster.deliver(
+            fragments: fragments, unreachable: Set(cluster.allocated), neededSourceCount: 2
+        ) { lost.contains($0.target.peer) }
+        #expect(isSealed == (lost.count <= 2))
+        #expect(cluster.sends.prefix(4).allSatisfy { $0.usesStream })
+        for send in cluster.sends.dropFirst(4) {
+            #expect(Set(send.sources.map(\.target.peer)).isSuperset(of: kept))
+        }
+        for fragment in fragments {
+            #expect(cluster.state.shard(fragment.cid)?.copies.count == (isSealed ? 1 : nil))
         }
     }
 

@@ -64,7 +64,7 @@ struct ShardStreamTests {
         let limits = StreamLimits(memory: MemoryBudget(byteCount: 256 << 20))
         let shards = (0..<13).map { _ in StreamAdmission(streamCount: 12, limits: limits) }
         #expect(shards[..<10].allSatisfy { $0.admit() })
-        #expect(120 * shards[0].queueByteCount <= 48 << 20)
+        #expect(120 * shards[0].queueByteCount() <= 48 << 20)
         #expect(!shards[10].admit())
 
         // A complete shard makes room, even if one of its holders never responds.

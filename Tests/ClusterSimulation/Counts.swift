@@ -8,6 +8,7 @@ struct Counts: CustomStringConvertible {
         case commit, resumedUpload, suspendedUpload, abandonedUpload, refusedUpload
         case continuedUpload, fencedUpload, expiredUpload, releasedReservations
         case extendedReservation, reallocatedShard, streamedFile, supersededTransfer
+        case shardWithoutSpool, continuedStream, rebuiltFromHolders, lostOpenShard
         case renewedFile, droppedFile, postponedDrop, damagedReplica, damagedFragment, foundDamage
         case repairedReplica, rebuiltFragment, movedFile, adoptedFile
         case changedLabel, spreadFile, reallocatedFile, confirmedLayout
@@ -41,7 +42,7 @@ struct Counts: CustomStringConvertible {
     }
 
     /// One seed in some hundreds comes to these.
-    private static let rare: Set<Kind> = [.freedPeer, .adoptedFile]
+    private static let rare: Set<Kind> = [.freedPeer, .adoptedFile, .lostOpenShard]
 
     /// What has not happened once in many runs.
     var missing: [Kind] { Kind.allCases.filter { self[$0] == 0 && !Self.rare.contains($0) } }

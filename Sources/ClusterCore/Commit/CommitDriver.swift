@@ -49,7 +49,9 @@ final class CommitDriver {
         case .catchUp: _ = await peer.driver.catchUp(within: .seconds(2))
         case .synchronizeClock: try await peer.clock.synchronizeClusterTime()
         case .wait(let duration): try await Task.sleep(for: duration)
-        case .startWriter(let number, let mode): try await files.start(number: number, mode: mode)
+        case .startWriter(let number, let mode):
+            let mayOmitSpool = machine.read { $0.openShard?.mayOmitSpool == true }
+            try await files.start(number: number, mode: mode, mayOmitSpool: mayOmitSpool)
         case .reserveSpool(_, let request): try await files.reserveSpool(request)
         case .closeFile(_, let shard): try await files.close(as: shard)
         case .deliver(let number, let sequel): files.deliver(number: number, then: sequel)

@@ -14,6 +14,9 @@ extension CommitMachine {
         package var quotaByteCount: Int?
         /// Whether another process may have to continue the upload.
         package var isResumable = false
+        /// Whether the sender has declared that it can send the content again. A request of a known
+        /// length that is not resumable needs no declaration.
+        package var isRepeatable = false
         /// How long the upload waits for its coordinator.
         package var leaseSeconds: Int?
         /// For a stream, the upload that it joins.

@@ -1,6 +1,7 @@
 import Multiformats
 import Pinset
 import ShardPlanner
+import ShardStorage
 
 /// Reserves space before a shard's first byte, and bounds the deliveries in progress.
 extension CommitMachine {
@@ -84,7 +85,21 @@ extension CommitMachine {
             throw .aborted(plan.upload)
         }
         open(on: reservation.peers, fileByteCount: fileByteCount, in: state)
+        let mayOmitSpool = mayOmitSpool(on: reservation.peers, in: state)
+        openShard?.mayOmitSpool = mayOmitSpool
         return [.startWriter(number: shards.count, .create)]
+    }
+
+    /// Whether the new shard could lose a holder without a spool, and the upload could be repeated
+    /// if it lost more (RFC 0019). A small shard stays in memory anyway.
+    private func mayOmitSpool(on holders: [PeerID], in state: PinsetState) -> Bool {
+        guard let shard = openShard, shard.needsSpool, shard.mayEndEarly, state.continuesStreams,
+            shard.reservedByteCount > SegmentPool.segmentByteCount,
+            plan.isRepeatable || !plan.isResumable && plan.options.expectedByteCount != nil
+        else { return false }
+        let redundancy = plan.options.policy.redundancy
+        return holders.count == redundancy.targetFileCount
+            && holders.count > redundancy.scheme?.dataCount ?? 1
     }
 
     mutating func grow(to needed: Int, isOptional: Bool, in state: PinsetState) -> [Action] {

@@ -22,6 +22,8 @@ package struct CommitMachine: Sendable {
         var needsSpool = false
         /// Whether it ends below the shard size limit if space is scarce.
         var mayEndEarly = false
+        /// Whether its streams may be its only copy, if the driver can open all of them.
+        package internal(set) var mayOmitSpool = false
         /// For a sealed shard that may have ended early, the number of its blocks.
         var sealedBlockCount: Int?
     }

@@ -28,6 +28,8 @@ package final class ShardedWriter {
     private var packer: ShardPacker
     private let links = ListNodeBuilder()
     private var listByteCount = 0
+    /// No further block follows.
+    private var isComplete = false
     // Copied from the machine after each request, so that a block costs no step.
     private var shard: CommitMachine.OpenShard?
     private var allowance = QuotaAllowance.unlimited
@@ -50,6 +52,8 @@ package final class ShardedWriter {
     package var loadEnvelopes: ((_ shard: CID) async throws -> [CID: EnvelopeSection])?
     private var sealedEnvelopes: [CID: EnvelopeSection]?
     private let environment: CommitEnvironment
+    /// Guards `shard`, `packer`, `links`, `allowance` and `driver` while a shard may be open.
+    private let watchdog: ShardWatchdog
 
     package init(_ plan: CommitMachine.Plan, in environment: CommitEnvironment, log: Logger) {
         self.plan = plan
@@ -58,10 +62,13 @@ package final class ShardedWriter {
         queue =
             plan.options.compresses ? CompressionQueue(hashers: environment.storage.hashers) : nil
         self.environment = environment
+        watchdog = ShardWatchdog(interval: environment.transfers.timers.streamCheck / 3)
     }
 
     /// Includes the open shard and the reused ones.
-    package var shardCount: Int { driver.machine.read(\.shards.count) + (shard == nil ? 0 : 1) }
+    package var shardCount: Int {
+        driver.machine.read { $0.shards.count + ($0.openShard == nil ? 0 : 1) }
+    }
     /// Whether `seal` has also completed the upload.
     package var isCompleted: Bool { driver.machine.read(\.isCompleted) }
 
@@ -139,7 +146,7 @@ package final class ShardedWriter {
     /// Starts making the blocks so far durable. Await the result before the next checkpoint.
     package func checkpoint() async throws -> ShardFlush {
         try await flush()
-        return try await driver.files.checkpoint()
+        return try await watchdog.exclusively { try await driver.files.checkpoint() }
     }
 
     /// - Parameter rest: The `rest` of the earlier session's last `checkpoint`.
@@ -152,8 +159,7 @@ package final class ShardedWriter {
 
     /// Starts delivering the last shard, and returns all shards by number. `seal` must follow.
     package func close() async throws -> [CID] {
-        try await flush()
-        try await closeShard { .closeLastShard($0, completion: nil) }
+        try await closeLastShard { .closeLastShard($0, completion: nil) }
         return driver.machine.read(\.shards)
     }
 
@@ -161,8 +167,7 @@ package final class ShardedWriter {
     ///
     /// - Parameter completion: Saves the command of `finish`, if it succeeds with the last seal.
     package func seal(attempting completion: FinalSeal.Completion? = nil) async throws -> [CID] {
-        try await flush()
-        try await closeShard { .closeLastShard($0, completion: completion) }
+        try await closeLastShard { .closeLastShard($0, completion: completion) }
         try await request(.seal)
         return driver.machine.read(\.shards)
     }
@@ -174,8 +179,10 @@ package final class ShardedWriter {
 
     /// - Parameter pending: What the upload stores outside its shards.
     package func checkQuota(adding pending: Charge = Charge()) async throws {
-        try await request(.checkQuota)
-        try allowance.check(charge + pending)
+        try await watchdog.exclusively {
+            try await request(.checkQuota)
+            try allowance.check(charge + pending)
+        }
     }
 
     /// Pins the root of a sealed upload.
@@ -185,8 +192,7 @@ package final class ShardedWriter {
 
     /// Seals the shard of an edit and pins its root, in one command if possible.
     package func sealAndCommit(_ content: CommitMachine.Content) async throws {
-        try await flush()
-        try await closeShard { .closeLastShardOfEdit($0, content) }
+        try await closeLastShard { .closeLastShardOfEdit($0, content) }
         try await request(.seal)
         try await commit(content)
     }
@@ -197,11 +203,13 @@ package final class ShardedWriter {
     }
 
     package func abort(reason: String) async {
+        await watchdog.cancel()
         queue?.discard()
         await driver.cleanUp(driver.machine.read { $0.abort(reason: reason) })
     }
 
     package func suspend() async {
+        await watchdog.cancel()
         queue?.discard()
         await driver.cleanUp(driver.machine.read { $0.suspend() })
     }
@@ -220,6 +228,16 @@ package final class ShardedWriter {
     }
 
     private func write(
+        _ cid: CID, _ prefix: UnsafeRawBufferPointer, _ payload: UnsafeRawBufferPointer,
+        _ suffix: UnsafeRawBufferPointer,
+        envelope: (section: EnvelopeSection, bytes: UnsafeRawBufferPointer)?
+    ) async throws -> BlockExtent {
+        try await watchdog.exclusively {
+            try await writeExclusively(cid, prefix, payload, suffix, envelope: envelope)
+        }
+    }
+
+    private func writeExclusively(
         _ cid: CID, _ prefix: UnsafeRawBufferPointer, _ payload: UnsafeRawBufferPointer,
         _ suffix: UnsafeRawBufferPointer,
         envelope given: (section: EnvelopeSection, bytes: UnsafeRawBufferPointer)?
@@ -282,6 +300,7 @@ package final class ShardedWriter {
             try await beginShard(blockByteCount: byteCount, isReplay: isReplay)
             overheadByteCount += Charge.itemByteCount
             sealedEnvelopes = nil
+            if driver.files.isUnspooled { watchUnspooledShards() }
         }
         guard let shard else { preconditionFailure("a block was appended after `seal`") }
         return (shard, isFirst)
@@ -299,10 +318,27 @@ package final class ShardedWriter {
         }
     }
 
+    /// Ends a shard without a spool if it is slow or idle, or has lost a stream.
+    private func watchUnspooledShards() {
+        var last = (blockCount: blockCount, time: ContinuousClock.now)
+        // An owner that has stopped writing may release this writer immediately.
+        watchdog.watch { [weak self] in
+            guard let self, !isComplete, driver.files.isUnspooled else { return false }
+            if blockCount > last.blockCount { last = (blockCount, .now) }
+            if driver.files.mustEnd(lastBlockAt: last.time) { try await endShardEarly() }
+            return true
+        }
+    }
+
+    /// The shard is sealed before the next one begins. That frees its spool, and records its end for
+    /// a session that replays the upload.
+    private func endShardEarly() async throws {
+        packer.endShard()
+        try await closeShard { .closeShard($0) }
+        try await request(.seal)
+    }
+
     /// Ends the open shard if its holders or the spool lack the space for another block.
-    ///
-    /// It is sealed before the next one begins. That frees its spool, and records its end for a
-    /// session that replays the upload.
     private func endShardIfScarce(before cid: CID, byteCount: Int, envelope: EnvelopeSection?)
         async throws
     {
@@ -318,9 +354,7 @@ package final class ShardedWriter {
         } catch let error as CommandRefused where error.refusal.isForLackOfSpace {
             // Another upload has taken the space meanwhile. A new shard may fit elsewhere.
         }
-        packer.endShard()
-        try await closeShard { .closeShard($0) }
-        try await request(.seal)
+        try await endShardEarly()
     }
 
     /// The length that the open shard's file would have if it ended with this block.
@@ -371,6 +405,14 @@ package final class ShardedWriter {
             sealedEnvelopes = try await loadEnvelopes(sealed)
         }
         return sealedEnvelopes?[cid]
+    }
+
+    private func closeLastShard(with event: (CID) -> CommitMachine.Event) async throws {
+        try await flush()
+        try await watchdog.exclusively {
+            isComplete = true
+            try await closeShard(with: event)
+        }
     }
 
     private func closeShard(with event: (CID) -> CommitMachine.Event) async throws {

@@ -15,6 +15,9 @@ final class UploadFiles {
         let delivery: ShardDelivery
         /// The length that the spool has promised.
         var spoolByteCount = 0
+        let start = ContinuousClock.now
+        /// Whether it ends because of `mustEnd`.
+        var isCutShort = false
     }
 
     private struct ClosedFile: Sendable {
@@ -32,6 +35,8 @@ final class UploadFiles {
     private var closed: [Int: ClosedFile] = [:]
     private var claims: [Int: ShardCopyID] = [:]
     private var hasUnsyncedNames = false
+    /// The previous shard was slow or has lost a stream, and the next one will probably be like it.
+    private var wasTroubled = false
     /// The list nodes that end the open file.
     var closingNodes: [ListNodeBlock] = []
 
@@ -51,7 +56,7 @@ final class UploadFiles {
 
     var writer: ShardWriter { current.writer }
 
-    func start(number: Int, mode: CommitMachine.WriterMode) async throws {
+    func start(number: Int, mode: CommitMachine.WriterMode, mayOmitSpool: Bool) async throws {
         let (staging, name) = (store.staging, upload.description)
         let delivery = ShardDelivery(
             upload: upload, number: number, isResumable: isResumable, in: peer.transfers)
@@ -63,18 +68,42 @@ final class UploadFiles {
         if mode == .replace {
             try await workers.run { try staging.remove(upload: name, number: number) }
         }
-        let writer =
-            isResumable
-            ? try await staging.makeWriter(upload: name, number: number)
-            : try await staging.makeBufferedWriter(upload: name, number: number)
+        try await delivery.openStreams(mayOmitSpool: mayOmitSpool && !wasTroubled)
+        let writer: ShardWriter
+        if !delivery.hasSpool {
+            writer = try await staging.unspooled.makeBufferedWriter(upload: name, number: number)
+        } else if isResumable {
+            writer = try await staging.makeWriter(upload: name, number: number)
+            hasUnsyncedNames = true
+        } else {
+            writer = try await staging.makeBufferedWriter(upload: name, number: number)
+        }
         open = OpenFile(number: number, writer: writer, delivery: delivery)
-        hasUnsyncedNames = true
-        try await delivery.stream(from: writer)
+        try delivery.stream(from: writer)
     }
 
-    var spoolByteCount: Int { current.spoolByteCount }
+    /// Whether a shard is open whose streams are its only copy.
+    var isUnspooled: Bool { open?.delivery.hasSpool == false }
+
+    /// Whether the open shard has no spool, and should no longer depend on its holders' partial files.
+    func mustEnd(lastBlockAt last: ContinuousClock.Instant) -> Bool {
+        guard isUnspooled else { return false }
+        let isIdle = last.duration(to: .now) >= peer.transfers.timers.idleShard
+        guard isIdle || isTroubled(current) else { return false }
+        open?.isCutShort = true
+        return true
+    }
+
+    private func isTroubled(_ file: OpenFile) -> Bool {
+        file.isCutShort || file.delivery.hasLostStream
+            || file.start.duration(to: .now) >= peer.transfers.timers.openShard
+    }
+
+    /// The length that the open file may reach, as far as the local disk is concerned.
+    var spoolByteCount: Int { isUnspooled ? .max : current.spoolByteCount }
 
     func reserveSpool(_ request: Spool.Request) async throws {
+        guard !isUnspooled else { return }
         let granted = try await peer.capacity.reserveSpool(
             Spool.Name(upload: upload, number: current.number), for: request)
         open?.spoolByteCount = granted
@@ -83,6 +112,7 @@ final class UploadFiles {
     func close(as shard: CID) async throws {
         let file = current
         open = nil
+        wasTroubled = isTroubled(file)
         file.delivery.endInput()
         // A replayed file was closed before, so it is complete: in staging, or already installed.
         var installed: ShardCopyID?

@@ -39,6 +39,8 @@ struct FragmentRowReader: Sendable {
     private static let maximumRowsPerRead = 16
 
     let layout: FragmentLayout
+    /// For how long a row waits for unreachable holders that it needs.
+    var outageLimit = Duration.zero
     private let shard: CID
     private let files: any FragmentFiles
     private let hashers: WorkerPool
@@ -64,6 +66,14 @@ struct FragmentRowReader: Sendable {
 
     /// - Parameter decode: Runs on the hashing pool, and again after it finds a corrupt section.
     mutating func read<Value: Sendable>(
+        row: Int, _ decode: @escaping @Sendable (Row) throws -> Value
+    ) async throws -> Value {
+        try await RepairWorkflow.Failure.retryingWhileTransient(for: outageLimit) {
+            try await readFromAnySources(row: row, decode)
+        }
+    }
+
+    private mutating func readFromAnySources<Value: Sendable>(
         row: Int, _ decode: @escaping @Sendable (Row) throws -> Value
     ) async throws -> Value {
         var failures: [SourceFailure] = []

@@ -1,3 +1,4 @@
+import AsyncSupport
 import ErasureCoding
 import Multiformats
 import NIOCore
@@ -138,5 +139,14 @@ extension RepairWorkflow.Failure {
                 "\(cause)", target: remote?.isOfPeer == true ? peer : nil,
                 isTransient: remote?.isPassing == true)
         if cause is BlockDamaged { isHopeless = true }
+    }
+
+    static func retryingWhileTransient<Value>(
+        for duration: Duration, _ body: () async throws -> Value
+    ) async throws -> Value {
+        let deadline = ContinuousClock.now + duration
+        return try await Backoff().retry(body) {
+            ($0 as? Self)?.isTransient == true && ContinuousClock.now < deadline
+        }
     }
 }

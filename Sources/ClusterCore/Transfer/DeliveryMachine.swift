@@ -1,10 +1,12 @@
 import Multiformats
 import Pinset
 import ShardPlanner
+import ShardStorage
 
 /// Delivers one shard to its allocated peers, replaces peers that fail, and seals it.
 ///
 /// It works in rounds: store the missing files, then either reallocate or propose the receipts.
+/// Without a spool, the first round completes the streams, and later rounds rebuild from their files.
 package struct DeliveryMachine: Sendable {
     private enum Phase {
         case storing, reserving, avoidingUnreachable, replacingFailed, sealing
@@ -19,8 +21,12 @@ package struct DeliveryMachine: Sendable {
     private let format: FragmentFormat
     private let coordinator: PeerID
     private let sequel: FinalSeal.Sequel
-    /// Each stream gets one attempt. Later attempts read the spool.
+    /// The files from which the others can be rebuilt; `nil` for a shard with a spool.
+    private let neededSourceCount: Int?
+    /// Each stream gets one attempt. Later attempts read the spool or `sources`.
     private var streams: Set<Target>
+    /// A holder keeps its file until the upload ends, even if its receipt becomes useless.
+    private var sources: [PeerID: Source] = [:]
     private var phase = Phase.storing
     private var roundCount = 0
     private var targets: [Target] = []
@@ -39,11 +45,12 @@ package struct DeliveryMachine: Sendable {
     /// - Parameters:
     ///   - fragments: All k+m fragments by number; empty if the shard is stored as replicas.
     ///   - streams: The targets that received the shard while it was written.
+    ///   - neededSourceCount: Set if the shard has no spool: the files that can rebuild the others.
     ///   - sequel: What the command that seals it does besides.
     package init(
         upload: UploadID, number: Int, shard: ShardDescription, fragments: [ShardDescription] = [],
         format: FragmentFormat, coordinator: PeerID, streams: [Target] = [],
-        sequel: FinalSeal.Sequel = FinalSeal.Sequel()
+        neededSourceCount: Int? = nil, sequel: FinalSeal.Sequel = FinalSeal.Sequel()
     ) {
         self.upload = upload
         self.number = number
@@ -52,6 +59,7 @@ package struct DeliveryMachine: Sendable {
         self.format = format
         self.coordinator = coordinator
         self.sequel = sequel
+        self.neededSourceCount = neededSourceCount
         self.streams = Set(streams)
     }
 
@@ -76,6 +84,9 @@ package struct DeliveryMachine: Sendable {
             guard let target = pending.removeValue(forKey: receipt.peer) else { return [] }
             streams.remove(target)
             receipts[target] = receipt
+            sources[target.peer] = Source(
+                target: target,
+                file: ShardCopyID(shard: file(of: target).cid, generation: receipt.generation))
             roundRespondingOwners.formUnion(state.owners(of: [target.peer]))
             if let actions = continueRound(in: state) { return actions }
         case .sendFailed(let peer), .peerFailed(let peer):
@@ -85,6 +96,8 @@ package struct DeliveryMachine: Sendable {
             }
             recordFailure(of: target)
             if let actions = continueRound(in: state) { return actions }
+        case .rebuildFailed(_, let cause):
+            return [.fail(.undeliverable(.notRebuilt(number: number, cause: cause)))]
         case .refused(let refusal):
             if let actions = recover(from: refusal, in: state) { return actions }
         }
@@ -99,6 +112,18 @@ package struct DeliveryMachine: Sendable {
         }
         roundCount += 1
         guard let reservation = state.reservation(upload, number: number) else { return aborted }
+        if let neededSourceCount {
+            // A reallocation would make holders refuse files that may be needed.
+            guard streams.isEmpty else {
+                targets = Self.allTargets(of: reservation)
+                return store(streams.sorted { $0.peer < $1.peer }, reservation, in: state)
+            }
+            guard sources.count >= neededSourceCount else {
+                let error = ShardDeliveryError.tooFewFiles(
+                    number: number, storedCount: sources.count, neededCount: neededSourceCount)
+                return [.fail(.undeliverable(error))]
+            }
+        }
         guard !reservation.peers.isEmpty else {
             // The reservation was released while this peer counted as down. The holders that have
             // refused the shard since then have not failed.
@@ -125,21 +150,29 @@ package struct DeliveryMachine: Sendable {
     private mutating func storeMissingFiles(in state: PinsetState) -> [Action] {
         guard let reservation = state.reservation(upload, number: number) else { return aborted }
         let missing = missingTargets(in: state)
-        guard !missing.isEmpty else { return seal() }
+        return missing.isEmpty ? seal() : store(missing, reservation, in: state)
+    }
+
+    private mutating func store(
+        _ missing: [Target], _ reservation: Reservation, in state: PinsetState
+    ) -> [Action] {
         phase = .storing
         roundLostPeer = false
         roundLostStream = false
         (roundFailedOwners, roundRespondingOwners) = ([], [])
         for target in missing { pending[target.peer] = target }
+        let readable = hasSpool ? [] : sources.values.sorted { $0.target.peer < $1.target.peer }
         return missing.map { target in
-            if target == Target(peer: coordinator) { return .install }
+            if target == Target(peer: coordinator), hasSpool { return .install }
             return .send(
                 Send(
                     target: target, file: file(of: target), usesStream: streams.contains(target),
-                    allocationVersion: reservation.allocationVersion,
+                    sources: readable, allocationVersion: reservation.allocationVersion,
                     minimumIndex: state.appliedIndex))
         }
     }
+
+    private var hasSpool: Bool { neededSourceCount == nil }
 
     /// A stream also ends when the client pauses, so its failure does not count against the peer.
     private mutating func recordFailure(of target: Target) {
@@ -163,7 +196,7 @@ package struct DeliveryMachine: Sendable {
             phase = .replacingFailed
             return reallocate(excluding: [])
         }
-        return roundLostStream ? nil : seal()
+        return missingTargets(in: state).isEmpty ? seal() : nil
     }
 
     /// - Returns: `nil` to begin another round.
@@ -177,7 +210,8 @@ package struct DeliveryMachine: Sendable {
             // The only candidates may just have paused for longer than the connect timeout.
             hasRetriedFailedPeers = true
             (failed, suspected) = ([], [])
-        case (.sealing, .receiptOutdated(coordinator, _, let dropped)) where receipts[own] != nil:
+        case (.sealing, .receiptOutdated(coordinator, _, let dropped))
+        where receipts[own] != nil && hasSpool:
             // The same shard was unpinned meanwhile, so this file is a new replica of it.
             pending[coordinator] = own
             return [.renew(generation: dropped)]

@@ -58,20 +58,18 @@ final class FragmentTap: ShardTap {
     func cancel() { output.cancel() }
 
     /// Encodes a shard that is already sealed. It returns early if it has streams and all have failed.
-    func encode(_ spool: SpooledShard, readingOn workers: WorkerPool) async throws {
-        let read = spool.makeReader()
+    ///
+    /// - Parameter next: Yields the shard file. The first piece has all of its header.
+    func encode(_ next: () async throws -> ByteBuffer?) async throws {
         var header: [UInt8] = []
-        for start in stride(from: 0, to: spool.byteCount, by: ShardFileReader.pieceByteCount) {
+        while !output.isAbandoned {
             try Task.checkCancellation()
-            if output.isAbandoned { return }
-            let range = (start..<spool.byteCount).prefix(ShardFileReader.pieceByteCount)
-            let piece = try await workers.run { try read(range) }
-            if start == 0 {
+            guard let piece = try await next() else { return try await finish(header: header) }
+            if header.isEmpty {
                 header = Array(piece.readableBytesView.prefix(FragmentLayout.headerByteCount))
             }
             try await append(piece)
         }
-        try await finish(header: header)
     }
 
     private func start(_ batch: RowBatch) async throws {

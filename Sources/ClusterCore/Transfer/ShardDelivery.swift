@@ -13,23 +13,33 @@ package final class ShardDelivery: Sendable {
     /// The sealed shard and what is needed to send it.
     private struct Source: Sendable {
         let staged: StagedShard
-        let spool: SpooledShard
+        /// `nil` if only its holders have its bytes.
+        let spool: SpooledShard?
         /// `nil` for replicas.
         let code: FragmentCode?
         let fragments: [ShardDescription]
     }
 
-    private typealias Encoding = (code: FragmentCode, fragments: [ShardDescription])
+    /// How the open shard is sent.
+    private struct Outlet {
+        var streams: [Target: ShardStream] = [:]
+        var admission: StreamAdmission?
+        /// Set if the shard has no spool.
+        var quorum: StreamQuorum?
+        var code: FragmentCode?
+        /// Whether the local file may become a replica.
+        var mayStay = false
+        /// Set once they are encoded.
+        var fragments: [ShardDescription] = []
+    }
 
     private let upload: UploadID
     private let number: Int
     private let isResumable: Bool
     private let environment: TransferEnvironment
     private let sender: ShardSender
-    // The writer's task sets these, and the task that calls `run` reads them.
-    private let streams = Mutex<[Target: ShardStream]>([:])
-    private let admission = Mutex<StreamAdmission?>(nil)
-    private let encoding = Mutex<Encoding?>(nil)
+    /// The writer's task sets it, and the task that calls `run` reads it.
+    private let outlet = Mutex(Outlet())
 
     /// - Parameter isResumable: A later process must be able to find the local replica.
     package init(
@@ -45,31 +55,41 @@ package final class ShardDelivery: Sendable {
 
     deinit { cancel() }
 
-    /// Sends the shard to the peers of its reservation while `writer` fills it. A resumed shard is
-    /// not streamed.
-    package func stream(from writer: ShardWriter) async throws {
-        guard writer.canAttachTap else { return }
-
-        let (opened, code, storesShards) = try await environment.driver.read { [self] state in
-            (
-                makeStreams(in: state),
-                state.upload(upload)?.options.policy.erasure.map(state.newCode),
-                state.peer(environment.id)?.storesShards != false
-            )
+    /// Prepares a stream to each holder of a new shard. A resumed shard is not streamed.
+    ///
+    /// - Parameter mayOmitSpool: The streams become the only copy if all can be opened.
+    func openStreams(mayOmitSpool: Bool) async throws {
+        let opened = try await environment.driver.read { [self] in
+            makeOutlet(mayOmitSpool: mayOmitSpool, in: $0)
         }
-        guard !opened.isEmpty else { return }
-        streams.withLock { $0 = opened }
-        // The spool will not become a replica, so it need not be durable.
-        if !isResumable, code != nil || !storesShards { writer.makeTransient() }
-        guard let code else { return writer.attach(ReplicaTap(streams: Array(opened.values))) }
-        let tap = try sender.makeTap(code, for: opened) { fragments in
-            self.encoding.withLock { $0 = (code, fragments) }
+        outlet.withLock { $0 = opened }
+    }
+
+    var hasSpool: Bool { outlet.withLock { $0.quorum == nil } }
+
+    /// Valid while the shard is open.
+    var hasLostStream: Bool { outlet.withLock { $0.streams.values.contains { !$0.isOpen } } }
+
+    /// Sends the shard to the streams while `writer` fills it.
+    func stream(from writer: ShardWriter) throws {
+        let opened = outlet.withLock { $0 }
+        guard !opened.streams.isEmpty else { return }
+        if opened.quorum != nil {
+            writer.omitFile()
+        } else if !isResumable, !opened.mayStay {
+            writer.makeTransient()
+        }
+        guard let code = opened.code else {
+            return writer.attach(ReplicaTap(streams: Array(opened.streams.values)))
+        }
+        let tap = try sender.makeTap(code, for: opened.streams) { fragments in
+            self.outlet.withLock { $0.fragments = fragments }
         }
         writer.attach(tap)
     }
 
     /// Declares that the shard has all its blocks, so that the next one can be admitted.
-    func endInput() { admission.withLock { $0 }?.closeShard() }
+    func endInput() { outlet.withLock { $0.admission }?.closeShard() }
 
     /// Delivers and seals the shard.
     ///
@@ -87,7 +107,7 @@ package final class ShardDelivery: Sendable {
         do {
             let source = try await open(staged)
             try await deliver(source, then: sequel, own: &own)
-            if own == nil, case .file = source.spool { try await removeSpool() }
+            if own == nil, case .file? = source.spool { try await removeSpool() }
             return own
         } catch {
             if let own { environment.claims.leave(own, of: upload, number: number) }
@@ -98,37 +118,49 @@ package final class ShardDelivery: Sendable {
     /// Ends the streams. Their receivers discard what they have.
     package func cancel() {
         endInput()
-        for stream in streams.withLock({ Array($0.values) }) { stream.cancel() }
+        for stream in outlet.withLock({ Array($0.streams.values) }) { stream.cancel() }
     }
 
     // MARK: Preparation
 
-    private func makeStreams(in state: PinsetState) -> [Target: ShardStream] {
-        guard let reservation = state.reservation(upload, number: number) else { return [:] }
+    private func makeOutlet(mayOmitSpool: Bool, in state: PinsetState) -> Outlet {
+        guard let reservation = state.reservation(upload, number: number) else { return Outlet() }
         let targets = DeliveryMachine.streamTargets(
             of: reservation, coordinator: environment.id, in: state,
             unreachable: environment.router.unreachableHolders(in: state))
-        let shared = StreamAdmission(streamCount: targets.count, limits: environment.streamLimits)
-        admission.withLock { $0 = shared }
-        return targets.reduce(into: [:]) { streams, target in
-            streams[target] = sender.makeStream(
-                to: target, admission: shared,
-                allocationVersion: reservation.allocationVersion,
-                minimumIndex: state.appliedIndex)
+        let admission = StreamAdmission(
+            streamCount: targets.count, limits: environment.streamLimits)
+        var outlet = Outlet(admission: admission)
+        outlet.code = state.upload(upload)?.options.policy.erasure.map(state.newCode)
+        outlet.mayStay = outlet.code == nil && state.peer(environment.id)?.storesShards != false
+        if mayOmitSpool, targets.count == reservation.peers.count, admission.admit() {
+            outlet.quorum = StreamQuorum(
+                neededCount: outlet.code?.scheme.dataCount ?? 1,
+                outageLimit: environment.timers.holderOutage)
         }
+        for target in targets {
+            outlet.streams[target] = sender.makeStream(
+                to: target, admission: admission, allocationVersion: reservation.allocationVersion,
+                minimumIndex: state.appliedIndex, quorum: outlet.quorum,
+                isRemote: state.owner(of: target.peer) != environment.id)
+        }
+        return outlet
     }
 
     private func open(_ staged: StagedShard) async throws -> Source {
         let workers = environment.storage.workers
-        // The holders of the streams keep their format, even if a cluster version has become active.
-        let streamed = encoding.withLock { $0 }
+        let streamed = outlet.withLock { $0 }
+        var fragments = streamed.fragments
+        guard staged.hasContents else {
+            return Source(staged: staged, spool: nil, code: streamed.code, fragments: fragments)
+        }
         let current = try await environment.driver.read { [upload] state in
             let redundancy = state.upload(upload)?.options.policy.redundancy
             return redundancy?.forShard(fileByteCount: staged.fileByteCount).scheme
                 .map(state.newCode)
         }
-        let code = streamed?.code ?? current
-        var fragments = streamed?.fragments ?? []
+        // The holders of the streams keep their format, even if a cluster version has become active.
+        let code = fragments.isEmpty ? current : streamed.code
         if let buffered = staged.buffered, code == nil || !fragments.isEmpty {
             return Source(
                 staged: staged, spool: .memory(buffered), code: code, fragments: fragments)
@@ -150,10 +182,12 @@ package final class ShardDelivery: Sendable {
     private func deliver(_ source: Source, then sequel: FinalSeal.Sequel, own: inout ShardCopyID?)
         async throws
     {
+        let streamed = outlet.withLock { $0 }
         var machine = DeliveryMachine(
             upload: upload, number: number, shard: source.staged.shardDescription,
             fragments: source.fragments, format: source.code?.format ?? .sha256Cells,
-            coordinator: environment.id, streams: streams.withLock { Array($0.keys) },
+            coordinator: environment.id, streams: Array(streamed.streams.keys),
+            neededSourceCount: source.spool == nil ? streamed.quorum?.neededCount : nil,
             sequel: sequel)
         var events: [DeliveryMachine.Event] = [.start]
         while !events.isEmpty {
@@ -165,6 +199,7 @@ package final class ShardDelivery: Sendable {
                 return (next, actions)
             }
             if actions == [.finish] { return }
+            for case .fail(let failure) in actions { throw failure.error }
             machine = next
             events = try await perform(actions, source, own: &own)
         }
@@ -194,8 +229,7 @@ package final class ShardDelivery: Sendable {
                 events.append(try await propose(command, untilKnown: false))
             case .settle(let command):
                 events.append(try await propose(command, untilKnown: true))
-            case .fail(let failure): throw failure.error
-            case .send, .finish: break
+            case .send, .finish, .fail: break
             }
         }
         return try await events + transmitted
@@ -219,9 +253,12 @@ package final class ShardDelivery: Sendable {
     private func transmit(
         _ sends: [DeliveryMachine.Send], _ source: Source
     ) async throws -> [DeliveryMachine.Event] {
-        guard !sends.isEmpty else { return [] }
+        guard let sources = sends.first?.sources else { return [] }
+        let origin: ShardSender.Origin =
+            source.spool.map { .spool($0) }
+            ?? .holders(HeldShard(source.staged, on: sources, in: environment))
         let events = await sender.perform(
-            sends, streams: streams.withLock { $0 }, spool: source.spool, code: source.code)
+            sends, streams: outlet.withLock { $0.streams }, origin: origin, code: source.code)
         // A cancelled transfer must not count against its peer.
         try Task.checkCancellation()
         return events

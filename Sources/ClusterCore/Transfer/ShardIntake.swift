@@ -78,6 +78,24 @@ package struct ShardIntake: Sendable {
         }
     }
 
+    /// Like `take(_:body:on:)`, for one request of a stream that outlives a broken connection.
+    package func take(
+        _ transfer: ShardTransfer, at continuation: ShardTransfer.Continuation,
+        from request: any StreamRequest, on executor: (any TaskExecutor)? = nil
+    ) async throws -> SignedReceipt {
+        let part = ContinuedStream.Part(request: request, continuation: continuation)
+        return try await environment.continuedStreams.take(part, of: transfer) {
+            ContinuedStream(transfer, timeout: environment.timers.partialFile) {
+                [driver = environment.driver, id = environment.id] in
+                _ = try await driver.read {
+                    try IntakeRules.reservedByteCount(for: transfer, on: id, in: $0)
+                }
+            }
+        } store: {
+            try await take(transfer, body: $0, on: executor)
+        }
+    }
+
     private func receive<Body: AsyncSequence & Sendable>(
         _ transfer: ShardTransfer, _ body: Body, on executor: (any TaskExecutor)?,
         reservedByteCount: Int

@@ -6,43 +6,43 @@ import Pinset
 import ShardPlanner
 import ShardStorage
 
-/// A sealed shard, for the transfers that are not streamed.
-enum SpooledShard: Sendable {
-    case file(ShardFile)
-    case memory(BufferedFile)
-
-    var byteCount: Int {
-        switch self {
-        case .file(let file): file.byteCount
-        case .memory(let file): file.byteCount
-        }
-    }
-
-    /// Returns a function that reads ranges of the shard. It blocks.
-    func makeReader() -> @Sendable (Range<Int>) throws -> ByteBuffer {
-        switch self {
-        case .file(let file): { [reader = file.makeReader()] in try reader.readBuffer($0) }
-        case .memory(let file): { file.read($0) }
-        }
-    }
-}
-
 /// Performs the transfers of one shard.
 struct ShardSender: Sendable {
     typealias Send = DeliveryMachine.Send
     typealias Streams = [DeliveryMachine.Target: ShardStream]
 
+    /// Where the files that were not streamed come from.
+    enum Origin: Sendable {
+        case spool(SpooledShard)
+        case holders(HeldShard)
+    }
+
     let upload: UploadID
     let number: Int
     let environment: TransferEnvironment
 
+    /// - Parameter quorum: Set if the shard has no spool.
     func makeStream(
         to target: DeliveryMachine.Target, admission: StreamAdmission, allocationVersion: Int,
-        minimumIndex: LogIndex
+        minimumIndex: LogIndex, quorum: StreamQuorum? = nil, isRemote: Bool = false
     ) -> ShardStream {
         let transfer = makeTransfer(.stream, allocationVersion, minimumIndex)
-        return ShardStream(admission: admission) {
-            try await transmit(transfer, body: $0, to: target.peer)
+        let interval = environment.timers.streamCheck
+        guard let quorum, isRemote else {
+            return ShardStream(admission: admission, interval: interval, quorum: quorum) {
+                try await transmit(transfer, body: $0, to: target.peer)
+            }
+        }
+        let step = admission.confirmationByteCount
+        return ShardStream(
+            queue: PieceQueue(confirmationByteCount: step), admission: admission,
+            interval: interval, quorum: quorum
+        ) { queue in
+            try await quorum.sendContinuing(queue) { offset in
+                var part = transfer
+                part.continuation = .init(offset: offset, confirmationByteCount: step)
+                return try await transmit(part, body: queue, to: target.peer)
+            }
         }
     }
 
@@ -62,10 +62,10 @@ struct ShardSender: Sendable {
     /// Performs the sends of one round concurrently.
     ///
     /// - Parameter code: `nil` for replicas.
-    func perform(_ sends: [Send], streams: Streams, spool: SpooledShard, code: FragmentCode?) async
+    func perform(_ sends: [Send], streams: Streams, origin: Origin, code: FragmentCode?) async
         -> [DeliveryMachine.Event]
     {
-        let spooled = sends.filter { !$0.usesStream }
+        let others = sends.filter { !$0.usesStream }
         async let completed = perform(sends.filter(\.usesStream)) { send in
             guard let stream = streams[send.target] else {
                 preconditionFailure("a delivery uses only the streams that it was given")
@@ -73,18 +73,18 @@ struct ShardSender: Sendable {
             return try await stream.finish(as: send.file.cid)
         }
         let sent =
-            if let code, spooled.count > 1 {
-                await performInOnePass(spooled, from: spool, code: code)
+            if let code, others.count > 1 {
+                await performInOnePass(others, from: origin, code: code)
             } else {
-                await perform(spooled) { try await transmit(spool, code: code, for: $0) }
+                await perform(others) { try await transmit(origin, code: code, for: $0) }
             }
         return await completed + sent
     }
 
-    /// Reads and encodes the spool once. Separately, each parity fragment would read all of it.
+    /// Reads and encodes the shard once. Separately, each parity fragment would read all of it.
     ///
-    /// The final frames carry the CIDs of the first encoding, so holders detect a corrupt spool.
-    private func performInOnePass(_ sends: [Send], from spool: SpooledShard, code: FragmentCode)
+    /// The final frames carry the CIDs of the first encoding, so holders detect a corrupt origin.
+    private func performInOnePass(_ sends: [Send], from origin: Origin, code: FragmentCode)
         async -> [DeliveryMachine.Event]
     {
         let admission = StreamAdmission(streamCount: sends.count, limits: environment.streamLimits)
@@ -96,8 +96,12 @@ struct ShardSender: Sendable {
         }
         defer { for stream in streams.values { stream.cancel() } }
         do {
-            try await makeTap(code, for: streams) { _ in }
-                .encode(spool, readingOn: environment.storage.workers)
+            let pieces =
+                switch origin {
+                case .spool(let spool): spool.makeScanner(on: environment.storage.workers)
+                case .holders(let held): held.makeDecoder(code: code)
+                }
+            try await makeTap(code, for: streams) { _ in }.encode(pieces)
         } catch {
             return await perform(sends) { _ in throw error }
         }
@@ -109,7 +113,7 @@ struct ShardSender: Sendable {
             } catch is ShardStream.Interruption {
                 // This holder delayed the others. Alone, it may take as long as it needs.
             }
-            return try await transmit(spool, code: code, for: send)
+            return try await transmit(origin, code: code, for: send)
         }
     }
 
@@ -131,8 +135,10 @@ struct ShardSender: Sendable {
             owner = try await record(of: peer).owner
             let receipt = try await transfer(send).verified(
                 shard: send.file.cid, upload: upload, number: number, from: peer, signedBy: owner)
-            TransferMetrics.countDelivery(wasStreamed: send.usesStream)
+            TransferMetrics.countDelivery(of: send)
             return .stored(receipt)
+        } catch let failure as RepairWorkflow.Failure {
+            return .rebuildFailed(peer, cause: failure.description)
         } catch {
             if !Task.isCancelled { report(error, of: send) }
             switch error {
@@ -148,10 +154,34 @@ struct ShardSender: Sendable {
             "shard": "\(send.file.cid)", "peer": "\(send.target.peer)", "error": "\(error)",
         ]
         if send.usesStream, (error as? PeerError)?.isOfPeer != true {
-            environment.log.info("shard stream interrupted; using the spool", metadata: metadata)
+            environment.log.info(
+                "shard stream interrupted; sending the file again", metadata: metadata)
         } else {
             environment.log.warning("cannot deliver a shard to a server", metadata: metadata)
         }
+    }
+
+    private func transmit(_ origin: Origin, code: FragmentCode?, for send: Send) async throws
+        -> SignedReceipt
+    {
+        switch origin {
+        case .spool(let spool): try await transmit(spool, code: code, for: send)
+        case .holders(let held): try await transmit(held, code: code, for: send)
+        }
+    }
+
+    private func transmit(_ held: HeldShard, code: FragmentCode?, for send: Send) async throws
+        -> SignedReceipt
+    {
+        if let fragment = send.target.fragment, let code {
+            return try await transmit(
+                makeTransfer(.stream, send.allocationVersion, send.minimumIndex),
+                body: held.fragment(fragment, as: send.file.cid, code: code), to: send.target.peer)
+        }
+        let framing = ShardFraming.archive(shard: send.file.cid, blockCount: send.file.blockCount)
+        return try await transmit(
+            makeTransfer(framing, send.allocationVersion, send.minimumIndex), body: held.archive,
+            isHashed: false, to: send.target.peer)
     }
 
     private func transmit(
@@ -181,7 +211,6 @@ struct ShardSender: Sendable {
     private func transmit<Body: AsyncSequence & Sendable>(
         _ transfer: ShardTransfer, body: Body, isHashed: Bool = true, to peer: PeerID
     ) async throws -> SignedReceipt where Body.Element == ByteBuffer {
-
         try await environment.router.send(
             transfer, body: body, isHashed: isHashed, to: record(of: peer))
     }

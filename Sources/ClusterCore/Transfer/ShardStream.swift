@@ -27,25 +27,32 @@ final class ShardStream: Sendable {
     /// Intervals without progress before an idle stream ends, well within the connection's timeouts.
     private static let idleIntervalLimit = 5
 
-    private let queue = PieceQueue()
+    private let queue: PieceQueue
     private let admission: StreamAdmission
+    private let quorum: StreamQuorum?
     private let interval: Duration
     private let request: Request
     /// Unstructured, because it spans many calls of the writer. `finish` awaits it; `cancel` ends it.
     private let task = Mutex<Task<SignedReceipt, any Error>?>(nil)
 
-    /// - Parameter interval: The time over which its progress is compared with that of other streams.
+    /// - Parameters:
+    ///   - interval: The time over which its progress is compared with that of other streams.
+    ///   - quorum: Set if the shard has no spool.
     init(
-        admission: StreamAdmission, interval: Duration = .seconds(3),
-        request: @escaping Request
+        queue: PieceQueue = PieceQueue(), admission: StreamAdmission, interval: Duration,
+        quorum: StreamQuorum? = nil, request: @escaping Request
     ) {
+        self.queue = queue
         self.admission = admission
         self.interval = interval
+        self.quorum = quorum
         self.request = request
+        quorum?.insert(queue)
     }
 
     deinit { cancel() }
 
+    /// Before `finish`, `false` means that the stream has failed.
     var isOpen: Bool { !queue.status.isClosed }
 
     /// Queues the buffers without copying them, and waits while the queue is full. Buffers that are
@@ -54,7 +61,8 @@ final class ShardStream: Sendable {
         queue.push(Self.pieces(of: buffers))
         // A small shard waits for its CID, which may show that the peer already has it.
         if queue.status.queuedByteCount >= Self.startByteCount { start() }
-        do { try await queue.waitForSpace(capacity: admission.queueByteCount) } catch { cancel() }
+        let capacity = admission.queueByteCount(isConfirmed: queue.confirmationByteCount != nil)
+        do { try await queue.waitForSpace(capacity: capacity) } catch { cancel() }
     }
 
     static func pieces(of buffers: [ByteBuffer]) -> [ByteBuffer] {
@@ -86,62 +94,85 @@ final class ShardStream: Sendable {
     private func start() -> Task<SignedReceipt, any Error> {
         task.withLock { task in
             if let task { return task }
-            let started = Task<SignedReceipt, any Error> { [queue, admission, interval, request] in
-                defer { queue.close() }
-                let status = queue.status
-                if status.isClosed { throw CancellationError() }
-                admission.survey.insert(queue)
-                defer { admission.survey.remove(queue) }
-                if status.isFinished { return try await request(queue) }
-                guard admission.admit() else { throw Interruption.overBudget }
-                defer { admission.endStream() }
-                return try await ShardStream.supervise(
-                    request, body: queue, in: admission.survey, every: interval)
-            }
+            // The task must not retain this stream, whose deinitializer cancels it.
+            let run = Run(
+                queue: queue, admission: admission, quorum: quorum, interval: interval,
+                request: request)
+            let started = Task { try await run.perform() }
             task = started
             return started
         }
     }
 
-    private static func supervise(
-        _ request: @escaping Request, body: PieceQueue, in survey: StreamSurvey,
-        every interval: Duration
-    ) async throws -> SignedReceipt {
-        try await withThrowingTaskGroup(of: SignedReceipt?.self) { group in
-            group.addTask { try await request(body) }
-            group.addTask {
-                try await checkProgress(of: body, in: survey, every: interval)
-                return nil
-            }
-            defer {
-                group.cancelAll()
-                body.close()
-            }
-            while let result = try await group.next() {
-                if let result { return result }
-            }
-            throw CancellationError()
-        }
-    }
+    private struct Run: Sendable {
+        let queue: PieceQueue
+        let admission: StreamAdmission
+        let quorum: StreamQuorum?
+        let interval: Duration
+        let request: Request
 
-    /// Returns after the final frame; from then on the connection's timeouts apply.
-    private static func checkProgress(
-        of queue: PieceQueue, in survey: StreamSurvey, every interval: Duration
-    ) async throws {
-        var previous = survey.snapshot
-        var takenByteCount = 0
-        var idleCount = 0
-        while true {
-            try await Task.sleep(for: interval)
-            let (status, current) = (queue.status, survey.snapshot)
-            if status.isFinished { return }
-            if StreamSurvey.isSlow(ObjectIdentifier(queue), from: previous, to: current) {
-                throw Interruption.slow
+        func perform() async throws -> SignedReceipt {
+            var receipt: SignedReceipt?
+            defer {
+                quorum?.end(queue, isStored: receipt != nil)
+                queue.close()
             }
-            idleCount = status.takenByteCount > takenByteCount ? 0 : idleCount + 1
-            if idleCount >= idleIntervalLimit { throw Interruption.idle }
-            previous = current
-            takenByteCount = status.takenByteCount
+            let stored = try await send()
+            receipt = stored
+            return stored
+        }
+
+        private func send() async throws -> SignedReceipt {
+            let status = queue.status
+            if status.isClosed { throw CancellationError() }
+            admission.survey.insert(queue)
+            defer { admission.survey.remove(queue) }
+            if status.isFinished { return try await request(queue) }
+            guard admission.admit() else { throw Interruption.overBudget }
+            defer { admission.endStream() }
+            return try await sendWhileProgressing()
+        }
+
+        private func sendWhileProgressing() async throws -> SignedReceipt {
+            try await withThrowingTaskGroup(of: SignedReceipt?.self) { group in
+                group.addTask { try await request(queue) }
+                group.addTask {
+                    try await checkProgress()
+                    return nil
+                }
+                defer {
+                    group.cancelAll()
+                    queue.close()
+                }
+                while let result = try await group.next() {
+                    if let result { return result }
+                }
+                throw CancellationError()
+            }
+        }
+
+        /// Returns after the final frame; from then on the connection's timeouts apply.
+        private func checkProgress() async throws {
+            var previous = admission.survey.snapshot
+            var takenByteCount = 0
+            var idleCount = 0
+            while true {
+                try await Task.sleep(for: interval)
+                let (status, current) = (queue.status, admission.survey.snapshot)
+                if status.isFinished { return }
+                if StreamSurvey.isSlow(ObjectIdentifier(queue), from: previous, to: current),
+                    quorum?.canGiveUp(queue) != false
+                {
+                    throw Interruption.slow
+                }
+                idleCount = status.takenByteCount > takenByteCount ? 0 : idleCount + 1
+                // Without a spool, the writer ends an idle shard instead.
+                if idleCount >= ShardStream.idleIntervalLimit, quorum == nil {
+                    throw Interruption.idle
+                }
+                previous = current
+                takenByteCount = status.takenByteCount
+            }
         }
     }
 }

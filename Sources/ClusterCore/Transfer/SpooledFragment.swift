@@ -30,7 +30,7 @@ struct SpooledFragment: AsyncSequence, Sendable {
     ) async throws -> [ShardDescription] {
         var fragments: [ShardDescription] = []
         let tap = try FragmentTap(code, streams: [:], hashers: workers) { fragments = $0 }
-        try await tap.encode(.file(file), readingOn: workers)
+        try await tap.encode(SpooledShard.file(file).makeScanner(on: workers))
         let inspection = try await workers.run { try ShardInspection(file, shard) }
         while try await workers.run({ try inspection.advance() }) > 0 {
             try Task.checkCancellation()

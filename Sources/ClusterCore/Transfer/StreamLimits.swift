@@ -20,9 +20,11 @@ final class StreamLimits: Sendable {
 
     /// One full queue pauses all streams of its shard, so queues are as deep as the memory allows.
     ///
-    /// - Parameter streamCount: The streams of one shard.
-    func queueByteCount(streamCount: Int) -> Int {
-        let deepest = streamCount <= 8 ? fullQueueByteCount : fullQueueByteCount / 2
+    /// - Parameters:
+    ///   - streamCount: The streams of one shard.
+    ///   - isConfirmed: The queue also keeps what is in the buffers of its connection.
+    func queueByteCount(streamCount: Int, isConfirmed: Bool = false) -> Int {
+        let deepest = streamCount <= 8 || isConfirmed ? fullQueueByteCount : fullQueueByteCount / 2
         let share = totalByteCount / max(1, openCount.withLock { $0 })
         return max(ShardStream.startByteCount, min(deepest, share))
     }
@@ -59,7 +61,14 @@ final class StreamAdmission: Sendable {
 
     deinit { closeShard() }
 
-    var queueByteCount: Int { limits.queueByteCount(streamCount: streamCount) }
+    func queueByteCount(isConfirmed: Bool = false) -> Int {
+        limits.queueByteCount(streamCount: streamCount, isConfirmed: isConfirmed)
+    }
+
+    /// Each confirmation costs both peers a system call, and a queue holds at least two of them.
+    var confirmationByteCount: Int {
+        min(max(ShardStream.startByteCount / 2, queueByteCount(isConfirmed: true) / 4), 1 << 20)
+    }
 
     var survey: StreamSurvey { limits.survey }
 

@@ -19,8 +19,10 @@ package struct TransferEnvironment: Sendable {
     let claims: ReplicaClaims
     let capacity: CapacityLedger
     let reconciler: Reconciler
+    let timers: Timers
     let log: Logger
     let attempts = TransferAttempts()
+    let continuedStreams = ContinuedStreams()
     let streamLimits = StreamLimits(memory: .current)
     /// Bytes for the batches of rows that uploads encode concurrently, beyond one each.
     let encodingBudget = Quota(MemoryBudget.current.scaled(10 << 20))
@@ -39,6 +41,7 @@ package struct TransferEnvironment: Sendable {
         self.driver = driver
         self.storage = storage
         self.router = router
+        self.timers = timers
         self.log = log
         reconciler = Reconciler(
             peer: id, driver: driver, storage: storage, watch: watch, beside: daemon,

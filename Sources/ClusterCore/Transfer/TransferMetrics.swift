@@ -15,10 +15,10 @@ package enum TransferMetrics {
     }
 
     /// Counts a replica or fragment that an upload delivered.
-    static func countDelivery(wasStreamed: Bool) {
+    static func countDelivery(of send: DeliveryMachine.Send) {
+        let source = send.usesStream ? "stream" : send.sources.isEmpty ? "spool" : "holders"
         CoreMetrics.Counter(
-            label: "ingestd_shard_deliveries_total",
-            dimensions: [("source", wasStreamed ? "stream" : "spool")]
+            label: "ingestd_shard_deliveries_total", dimensions: [("source", source)]
         ).increment()
     }
 }

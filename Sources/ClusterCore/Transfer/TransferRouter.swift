@@ -10,7 +10,7 @@ import Synchronization
 package final class TransferRouter: Sendable {
     private let peer: PeerID
     /// `nil` for a standalone daemon.
-    private let network: (any PeerNetwork)?
+    let network: (any PeerNetwork)?
     private let stallLimit: Duration
     /// The holders of this daemon that accept files. Disks come and go during transfers.
     private let local = Mutex<[PeerID: TransferEnvironment]>([:])

@@ -17,6 +17,7 @@ final class UploadStream: @unchecked Sendable {
     private let context: UploadContext
     private let client: ServiceClient
     private let roots: [CID]
+    private let canContinue: Bool
     private var upload: Upload
     /// `nil` after a failure, until the service has reported it.
     private var offset: UInt64? = 0
@@ -55,6 +56,7 @@ final class UploadStream: @unchecked Sendable {
         self.client = client
         self.upload = upload
         self.roots = roots
+        self.canContinue = canContinue
         retries = context.retries
         wait = CoordinatorWait(patience: retries.patience, canContinue: canContinue)
     }
@@ -174,7 +176,8 @@ final class UploadStream: @unchecked Sendable {
         switch upload {
         case .open(let id): return id
         case .joining(let leader, let parameters, let key):
-            let id = try await client.openUpload(parameters, key: key, joining: leader)
+            let id = try await client.openUpload(
+                parameters, key: key, joining: leader, isRepeatable: canContinue)
             upload = .open(id: id)
             retries.noteProgress()
             return id

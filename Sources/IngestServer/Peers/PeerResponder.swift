@@ -110,7 +110,7 @@ package struct PeerResponder: HTTPResponder {
             let start = ContinuousClock.now
             let body = GatedBody(body: request.body, channel: context.channel)
             let holder = try PeerRequest.disk(in: request.head.path ?? "") ?? peer.id
-            let receipt = try await store(transfer, body, on: holder)
+            let receipt = try await store(transfer, body, on: holder, context)
             TransferMetrics.record(.receive, since: start)
             return try .json(receipt)
         case .write(let index):
@@ -127,7 +127,7 @@ package struct PeerResponder: HTTPResponder {
     // MARK: Handlers
 
     private func store(
-        _ transfer: ShardTransfer, _ body: GatedBody, on holder: PeerID
+        _ transfer: ShardTransfer, _ body: GatedBody, on holder: PeerID, _ context: APIContext
     ) async throws -> SignedReceipt {
         let intake = try peer.transfers.router.intake(of: holder)
         let executor = EventLoopTaskExecutor(body.channel.eventLoop)
@@ -136,7 +136,11 @@ package struct PeerResponder: HTTPResponder {
         }
         // A stream lasts as long as the client takes to fill the shard. Shutdown does not wait for it.
         return try await cancelWhenGracefulShutdown {
-            try await intake.take(transfer, body: body, on: executor)
+            guard let continuation = transfer.continuation else {
+                return try await intake.take(transfer, body: body, on: executor)
+            }
+            let request = PeerStreamRequest(body: body, context: context)
+            return try await intake.take(transfer, at: continuation, from: request, on: executor)
         }
     }
 

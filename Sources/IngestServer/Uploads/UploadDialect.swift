@@ -16,6 +16,8 @@ extension HTTPField.Name {
     static let uploadLease = HTTPField.Name("Upload-Lease")!
     /// The upload that a new stream joins.
     static let uploadJoins = HTTPField.Name("Upload-Joins")!
+    /// The client of a new stream can send its blocks again.
+    static let uploadRepeatable = HTTPField.Name("Upload-Repeatable")!
     /// The most streams that one client should send to this peer at a time.
     static let uploadOfflineBytes = HTTPField.Name("Upload-Offline-Bytes")!
     static let uploadWarning = HTTPField.Name("Upload-Warning")!

@@ -486,6 +486,9 @@ struct UploadsRoute: Sendable {
         opening.terms = parameters.add.terms
         opening.predecessor = try request.headers[.uploadContinues].map { "\(try Self.id($0))" }
         opening.leader = try request.headers[.uploadJoins].map { "\(try Self.id($0))" }
+        if opening.leader != nil, request.headers[.uploadRepeatable] == "?1" {
+            opening.isRepeatable = true
+        }
         let isPlainCAR = parameters.format == .car && parameters.add.base == nil
         guard opening.leader == nil || isPlainCAR && opening.predecessor == nil else {
             throw Problem(

@@ -137,8 +137,12 @@ package enum PeerRequest: Equatable, Sendable {
             case .stream: "streams/\(transfer.number)?"
             }
         let attempt = transfer.attempt > 0 ? "&attempt=\(transfer.attempt)" : ""
+        let continuation = transfer.continuation.map {
+            "&offset=\($0.offset)&confirm=\($0.confirmationByteCount)"
+        }
         return "/peer/uploads/\(transfer.upload)/\(resource)"
             + "version=\(transfer.allocationVersion)&index=\(transfer.minimumIndex)\(attempt)"
+            + (continuation ?? "")
     }
 
     private static func transfer(
@@ -156,11 +160,17 @@ package enum PeerRequest: Equatable, Sendable {
         }
         guard let upload = UploadID(words[2]) else { throw .invalid("upload") }
         guard let number = Int(words[4]), number >= 0 else { throw .invalid("number") }
-        return ShardTransfer(
+        var transfer = ShardTransfer(
             upload: upload, number: number, framing: framing,
             allocationVersion: Int(clamping: try query.number("version")),
             attempt: try query.number("attempt", default: 0),
             minimumIndex: LogIndex(rawValue: try query.number("index")))
+        if query["offset"] != nil {
+            transfer.continuation = ShardTransfer.Continuation(
+                offset: Int(clamping: try query.number("offset")),
+                confirmationByteCount: Int(clamping: try query.number("confirm")))
+        }
+        return transfer
     }
 
     private static func cid(_ text: String, name: String) throws(PeerRequestError) -> CID {

@@ -4,6 +4,9 @@ import Synchronization
 
 /// A bounded queue of buffers between one producer and one consumer, which is a task or a connection.
 ///
+/// A queue with a `confirmationByteCount` keeps each piece until its receiver confirms it, so that
+/// another connection can send it again. Its status counts such pieces as queued.
+///
 /// It uses a lock because it is closed synchronously, from any task.
 package final class PieceQueue: AsyncSequence, Sendable {
     private typealias Signal = OneShot<Void, CancellationError>
@@ -11,6 +14,7 @@ package final class PieceQueue: AsyncSequence, Sendable {
     package struct Status: Sendable {
         package var queuedByteCount = 0
         package var takenByteCount = 0
+        package var confirmationCount = 0
         /// In bytes, as of the last `waitForSpace`.
         package var capacity = 0
         /// The last piece was pushed.
@@ -29,9 +33,17 @@ package final class PieceQueue: AsyncSequence, Sendable {
     private struct State {
         var status = Status()
         var pieces = CircularBuffer<ByteBuffer>()
+        var unconfirmed = CircularBuffer<ByteBuffer>()
         var failure: (any Error)?
         var producer: Signal?
         var consumer: (@Sendable () -> Void)?
+
+        /// - Returns: The producer, if it can continue.
+        mutating func release(_ byteCount: Int) -> Signal? {
+            status.queuedByteCount -= byteCount
+            status.takenByteCount += byteCount
+            return status.queuedByteCount <= status.capacity / 2 ? producer.take() : nil
+        }
     }
 
     package struct AsyncIterator: AsyncIteratorProtocol {
@@ -50,9 +62,13 @@ package final class PieceQueue: AsyncSequence, Sendable {
     /// The capacity for a producer that reads its pieces one at a time.
     package static let readAheadByteCount = 512 << 10
 
+    /// The receiver confirms its offset whenever it has this many unconfirmed bytes.
+    package let confirmationByteCount: Int?
     private let state = Mutex(State())
 
-    package init() {}
+    package init(confirmationByteCount: Int? = nil) {
+        self.confirmationByteCount = confirmationByteCount
+    }
 
     /// A finished queue.
     package convenience init(_ pieces: [ByteBuffer]) {
@@ -91,8 +107,9 @@ package final class PieceQueue: AsyncSequence, Sendable {
     /// If the queue is over its capacity, waits until half of it is free or it is closed.
     package func waitForSpace(capacity: Int = readAheadByteCount) async throws(CancellationError) {
         let signal = state.withLock { state -> Signal? in
-            state.status.capacity = capacity
-            state.producer = state.status.queuedByteCount > capacity ? Signal() : nil
+            // The last bytes stay unconfirmed until more follow.
+            state.status.capacity = Swift.max(capacity, 2 * (confirmationByteCount ?? 0))
+            state.producer = state.status.queuedByteCount > state.status.capacity ? Signal() : nil
             return state.producer
         }
         try await signal?.value(ifCancelled: CancellationError())
@@ -151,13 +168,43 @@ package final class PieceQueue: AsyncSequence, Sendable {
                 takenByteCount += piece.readableBytes
             }
             batch.isLast = state.status.isFinished && state.pieces.isEmpty
-            state.status.queuedByteCount -= takenByteCount
-            state.status.takenByteCount += takenByteCount
-            let hasSpace = state.status.queuedByteCount <= state.status.capacity / 2
-            return (batch, hasSpace ? state.producer.take() : nil)
+            guard confirmationByteCount != nil else {
+                return (batch, state.release(takenByteCount))
+            }
+            state.unconfirmed.append(contentsOf: batch.pieces)
+            return (batch, nil)
         }
         producer?.resolve(.success(()))
         return batch
+    }
+
+    /// Releases the taken bytes before an offset, which the receiver has.
+    package func confirm(upTo offset: Int) {
+        let producer = state.withLock { state -> Signal? in
+            var byteCount = 0
+            while state.status.takenByteCount + byteCount < offset,
+                var piece = state.unconfirmed.popFirst()
+            {
+                let wanted = offset - state.status.takenByteCount - byteCount
+                let count = Swift.min(piece.readableBytes, wanted)
+                byteCount += count
+                piece.moveReaderIndex(forwardBy: count)
+                if piece.readableBytes > 0 { state.unconfirmed.prepend(piece) }
+            }
+            state.status.confirmationCount += 1
+            return state.release(byteCount)
+        }
+        producer?.resolve(.success(()))
+    }
+
+    /// Delivers the unconfirmed pieces again. The previous consumer must have ended.
+    ///
+    /// - Returns: The offset of the next piece.
+    package func rewind() -> Int {
+        state.withLock { state in
+            while let piece = state.unconfirmed.popLast() { state.pieces.prepend(piece) }
+            return state.status.takenByteCount
+        }
     }
 
     /// Discards the pieces, releases the producer and fails the consumer.
@@ -166,6 +213,7 @@ package final class PieceQueue: AsyncSequence, Sendable {
             state.status.isClosed = true
             state.status.queuedByteCount = 0
             state.pieces.removeAll()
+            state.unconfirmed.removeAll()
             return (state.producer.take(), state.consumer.take())
         }
         producer?.resolve(.success(()))

@@ -8,6 +8,8 @@ package enum ShardIntakeError: Error, Equatable, CustomStringConvertible {
     case busy(UploadID, number: Int)
     case superseded(UploadID, number: Int)
     case behind(LogIndex)
+    case noPartialFile(UploadID, number: Int)
+    case notContinued(UploadID, number: Int)
 
     package var description: String {
         switch self {
@@ -22,6 +24,10 @@ package enum ShardIntakeError: Error, Equatable, CustomStringConvertible {
             "shard \(number) of upload \(upload) is already being received; retry later"
         case .superseded(let upload, let number):
             "a newer transfer of shard \(number) of upload \(upload) replaced this one"
+        case .noPartialFile(let upload, let number):
+            "this server no longer has the start of its file of shard \(number) of upload \(upload)"
+        case .notContinued(let upload, let number):
+            "the connection for shard \(number) of upload \(upload) has ended before its file did"
         case .behind(let index):
             "this server timed out applying the log up to index \(index); retry later"
         }

@@ -27,6 +27,8 @@ package struct Timers: Sendable {
     package var diskProbe: Duration = .seconds(15)
     /// Without progress, before a disk is taken offline.
     package var diskTimeout: Duration = .seconds(30)
+    /// Before a shard without a spool ends, although it is not full.
+    package var openShard: Duration = .seconds(60)
 
     package init() {}
 
@@ -36,4 +38,12 @@ package struct Timers: Sendable {
     package var diskScan: Duration { diskProbe / 5 }
     /// Without progress, before work avoids a disk where it has a choice.
     package var diskStall: Duration { diskTimeout / 6 }
+    /// Over which the progress of a stream is compared with that of the others.
+    package var streamCheck: Duration { openShard / 20 }
+    /// Without a block, before a shard without a spool ends.
+    package var idleShard: Duration { openShard / 4 }
+    /// For which a shard without a spool waits for an unreachable holder that it needs.
+    package var holderOutage: Duration { openShard / 3 }
+    /// For which a holder keeps a partial file whose connection has broken.
+    package var partialFile: Duration { openShard / 2 }
 }

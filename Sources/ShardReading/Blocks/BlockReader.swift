@@ -37,8 +37,7 @@ package struct BlockReader: Sendable {
         network: (any PeerNetwork)?, log: Logger
     ) {
         shards = ShardReader(
-            ReadEnvironment(
-                peer: peer, driver: driver, storage: storage, network: network, log: log))
+            peer: peer, driver: driver, storage: storage, network: network, log: log)
         indexes = IndexCatalog(shards: shards)
     }
 

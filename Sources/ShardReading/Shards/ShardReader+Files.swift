@@ -13,6 +13,23 @@ extension ShardReader {
         -> ByteBuffer
     {
         let (stored, member) = try await locate(file, on: holder)
+        return try await bytes(range, of: stored, on: member)
+    }
+
+    /// The same for a file that the state does not list yet.
+    package func bytes(_ range: Range<Int>, of copy: ShardCopyID, on holder: PeerID) async throws
+        -> ByteBuffer
+    {
+        guard let member = try await environment.driver.read(.applied, { $0.peer(holder) }) else {
+            throw BlockReadError.notFound(copy.shard)
+        }
+        return try await bytes(range, of: StoredFile(peer: holder, copy: copy), on: member)
+    }
+
+    private func bytes(_ range: Range<Int>, of stored: StoredFile, on member: PeerRecord)
+        async throws -> ByteBuffer
+    {
+        let (file, holder) = (stored.copy.shard, stored.peer)
         switch try await files.read(
             [FileRange(file: stored, range: range)], from: [holder: member])[0]
         {

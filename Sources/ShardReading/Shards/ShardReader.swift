@@ -1,6 +1,8 @@
 import CoreMetrics
+import Logging
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
 import PosixIO
 import ShardStorage
@@ -53,6 +55,16 @@ package struct ShardReader: Sendable {
 
     init(_ environment: ReadEnvironment) {
         self.environment = environment
+    }
+
+    /// - Parameter network: `nil` for a standalone daemon.
+    package init(
+        peer: PeerID, driver: any ReplicatedState, storage: LocalStorage,
+        network: (any PeerNetwork)?, log: Logger
+    ) {
+        self.init(
+            ReadEnvironment(
+                peer: peer, driver: driver, storage: storage, network: network, log: log))
     }
 
     var files: FileRangeReader { FileRangeReader(environment: environment, latencies: latencies) }

@@ -12,6 +12,7 @@ import struct NIOCore.ByteBuffer
 /// order to cut the padding off.
 ///
 /// A writer with a `BufferedFile.Destination` creates its file only when that outgrows its memory.
+/// After `omitFile` it never does, and only its tap then gets the bytes.
 final class SegmentWriter {
     private struct Part: Sendable {
         let segment: AlignedBuffer
@@ -58,6 +59,9 @@ final class SegmentWriter {
     var tap: (any ShardTap)?
     /// Set for a transient file.
     private var stalls: DiskStalls?
+    private var omitsFile = false
+    /// Whether bytes have gone only to the tap.
+    private(set) var hasDiscardedBytes = false
 
     /// Whether `finish` synchronizes the file.
     let isDurable: Bool
@@ -130,6 +134,7 @@ final class SegmentWriter {
 
     /// Starts making all whole units of the alignment durable. Appending may continue meanwhile.
     func flush() async throws -> ShardFlush {
+        if omitsFile { return ([], Task {}) }
         let rest = try await startNewSegment()
         writeGathered()
         try await flushing?.value
@@ -148,6 +153,12 @@ final class SegmentWriter {
 
     /// Keeps a short file in memory, and continues in the page cache if the disk cannot keep up.
     func makeTransient() { stalls = DiskStalls(since: .now) }
+
+    /// Keeps a short file in memory, and a longer one nowhere.
+    func omitFile() {
+        precondition(destination != nil, "the file has not been created")
+        omitsFile = true
+    }
 
     /// Counts bytes that the file has already. Nothing may be appended before `resume`.
     func skip(_ count: Int) {
@@ -191,6 +202,11 @@ final class SegmentWriter {
     /// - Returns: The file, if it has stayed in memory.
     func finish(header: [UInt8], payloadEnd: Int) async throws -> BufferedFile? {
         precondition(header.count <= Self.alignment)
+        if hasDiscardedBytes {
+            try await writeCurrent()
+            try await tap?.finish(header: header)
+            return nil
+        }
         if let destination {
             return try await finishInMemory(header: header, payloadEnd: payloadEnd, destination)
         }
@@ -263,6 +279,9 @@ final class SegmentWriter {
         var part = Part(segment: current, offset: writtenByteCount, byteCount: filledByteCount)
         if mayBufferSegment, pool.buffered.acquire() {
             buffered.append(part)
+        } else if omitsFile {
+            hasDiscardedBytes = true
+            pool.buffered.release(exchange(&buffered, with: []).count)
         } else {
             try await createFileIfNeeded()
             let permit = gathered.count + 1 < pool.segmentsPerWrite ? pool.acquireBuffered() : nil
@@ -276,7 +295,8 @@ final class SegmentWriter {
 
     /// A spool that is expected to be long goes to its file at once. A reservation has a margin.
     private var mayBufferSegment: Bool {
-        destination != nil && stalls != nil && buffered.count < Self.bufferedLimit
+        destination != nil && (stalls != nil || omitsFile) && !hasDiscardedBytes
+            && buffered.count < Self.bufferedLimit
             && preallocationLimit <= (Self.bufferedLimit + 2) * SegmentPool.segmentByteCount
     }
 

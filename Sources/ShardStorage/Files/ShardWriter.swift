@@ -20,6 +20,10 @@ package struct StagedShard: Sendable {
     var isDurable = true
     /// Set while nothing is at `path`.
     package internal(set) var buffered: BufferedFile?
+    /// `false` if only the writer's tap has received them.
+    package internal(set) var hasContents = true
+    /// The position of the CARv1 in the file, if a writer has just sealed it.
+    package internal(set) var payloadRange = 0..<0
 
     /// The same shard with its contents at `path`. It blocks.
     ///
@@ -106,16 +110,16 @@ package final class ShardWriter {
         segments.byteCount + index.byteCount
     }
 
-    /// Whether this is a new file without blocks, so that a tap would see all of it.
-    package var canAttachTap: Bool { !isRepeating && blockCount == 0 }
-
     package func attach(_ tap: any ShardTap) {
-        precondition(canAttachTap, "a tap needs the file from its first byte")
+        precondition(!isRepeating && blockCount == 0, "a tap needs the file from its first byte")
         segments.tap = tap
     }
 
     /// Declares the file a spool that need not survive a crash.
     package func makeTransient() { segments.makeTransient() }
+
+    /// Declares that the tap's receivers keep the shard, so that no file is needed.
+    package func omitFile() { segments.omitFile() }
 
     /// Appends a block, given as the runs of bytes it consists of.
     package func append(
@@ -246,7 +250,8 @@ package final class ShardWriter {
             cid: root, path: path, fileByteCount: fileByteCount, blockCount: blockCount,
             payloadByteCount: payloadByteCount, depth: depth,
             compressedByteCount: compressedByteCount, isDurable: segments.isDurable,
-            buffered: buffered)
+            buffered: buffered, hasContents: !segments.hasDiscardedBytes,
+            payloadRange: ShardFormat.payloadOffset..<payloadEnd)
     }
 
     /// Waits for writes under way; the staging file is left to be removed.

@@ -27,9 +27,15 @@ package struct StagingArea: Sendable {
     }
 
     /// The area for a coordinator's own fragments, which are staged beside their spooled shards.
-    package var ownFragments: StagingArea {
+    package var ownFragments: StagingArea { with(suffix: ".fragment") }
+
+    /// The area for shards without a spool, which are saved only to become a replica. A resumed
+    /// upload must not find them, because they are not durable.
+    package var unspooled: StagingArea { with(suffix: ".replica") }
+
+    private func with(suffix: String) -> StagingArea {
         var area = self
-        area.suffix = ".fragment"
+        area.suffix = suffix
         return area
     }
 

@@ -424,6 +424,7 @@ paths:
         - {name: Upload-Piped, in: header, description: '?1 if the content comes from a pipe, so that a length of zero is not deliberate. POST /add takes it too', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Holds-Base, in: header, description: '?1 opens an upload that cannot be completed, and keeps its base for the upload that continues it, even if that version is deleted. It requires format=car and base', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Blocks, in: header, description: 'About how many blocks the streams of this upload will send. Upload-Warning in the response says if the server lacks the scratch space to commit them', schema: {type: integer, minimum: 0}}
+        - {name: Upload-Repeatable, in: header, description: '?1 declares that the client of a stream can send its blocks again. The server then writes no spool, and a fault can end the stream with only its sealed shards, although it has acknowledged more', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Joins, in: header, description: 'ID of an open upload of the same owner. The new upload is a stream of it, and takes a CAR without a root. Completing a stream seals its shards, which the upload that continues the joined one takes over', schema: {type: string}}
         - {name: Idempotency-Key, in: header, description: Repeating a request with the same key and token returns the same upload, schema: {type: string, minLength: 1, maxLength: 256}}
       requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary}}}}

@@ -15,6 +15,8 @@ final class SimulatedDelivery: Adapter {
         let response: TaskScope.Pending<Receipt>
     }
 
+    private static let outageLimit = 20_000
+
     unowned let daemon: SimulatedDaemon
     let place: Place
     /// The claimed replica on the coordinator.
@@ -24,6 +26,10 @@ final class SimulatedDelivery: Adapter {
     private var fragments: [ShardDescription] = []
     private var proposal: TaskScope.Pending<Outcome>?
     private var isCancelled = false
+    /// Set if the shard has no spool: the files from which the others can be rebuilt.
+    private var neededSourceCount: Int?
+    private var storedStreamCount = 0
+    private var finishedStreamCount = 0
 
     init(number: Int, of plan: CommitMachine.Plan, in daemon: SimulatedDaemon) {
         self.daemon = daemon
@@ -31,21 +37,47 @@ final class SimulatedDelivery: Adapter {
         place = Place(upload: plan.upload, number: number)
     }
 
-    func openStreams() {
+    func openStreams(mayOmitSpool: Bool) {
         guard let reservation = peer.state.reservation(place.upload, number: place.number) else {
             return
         }
         let index = peer.state.appliedIndex
-        for target in DeliveryMachine.streamTargets(
+        let targets = DeliveryMachine.streamTargets(
             of: reservation, coordinator: peer.id, in: peer.state, unreachable: daemon.unreachable)
-        {
+        if mayOmitSpool, targets.count == reservation.peers.count {
+            neededSourceCount = plan.options.policy.erasure?.dataCount ?? 1
+        }
+        for target in targets {
             let body = Body()
             let response = tasks.spawn { [self] in
-                try await daemon.intake.send(
-                    body, as: .stream, at: place, to: target.peer,
-                    allocationVersion: reservation.allocationVersion, minimumIndex: index)
+                try await continuing(to: target.peer) {
+                    try await daemon.intake.send(
+                        body, as: .stream, at: place, to: target.peer,
+                        allocationVersion: reservation.allocationVersion, minimumIndex: index)
+                }
             }
             streams.append(Stream(target: target, body: body, response: response))
+        }
+    }
+
+    /// Without a spool, a stream outlives its connection for as long as the holder's process runs.
+    private func continuing<Value>(to holder: PeerID, _ send: () async throws -> Value)
+        async throws -> Value
+    {
+        let server = world.peer(peer.state.owner(of: holder))
+        weak let process = server?.daemon
+        let deadline = world.now + Self.outageLimit
+        while true {
+            let result = try await attempt(send)
+            switch result {
+            case .failure(.timeout), .failure(.disconnected):
+                guard neededSourceCount != nil, !isCancelled, world.now < deadline,
+                    process != nil, server?.daemon === process
+                else { return try result.get() }
+                world.count(.continuedStream)
+                try await tasks.sleep(250, "reconnect")
+            default: return try result.get()
+            }
         }
     }
 
@@ -64,9 +96,16 @@ final class SimulatedDelivery: Adapter {
         {
             fragments = Content.fragments(of: shard, FragmentCode(scheme, format: format))
         }
+        // A short shard stays in memory.
+        if shard.fileByteCount <= SegmentPool.segmentByteCount { neededSourceCount = nil }
+        if neededSourceCount != nil {
+            world.count(.shardWithoutSpool)
+            peer.disk.staging[place] = nil
+        }
         var machine = DeliveryMachine(
             upload: place.upload, number: place.number, shard: shard, fragments: fragments,
-            format: format, coordinator: peer.id, streams: streams.map(\.target), sequel: sequel)
+            format: format, coordinator: peer.id, streams: streams.map(\.target),
+            neededSourceCount: neededSourceCount, sequel: sequel)
         var events: [Event] = [.start]
         while !isCancelled {
             if !daemon.unreachable.isEmpty { world.newData?.noteFailedTransfer(at: place) }
@@ -74,6 +113,7 @@ final class SimulatedDelivery: Adapter {
                 machine.step($0, in: peer.state, unreachable: daemon.unreachable)
             }
             trace("delivery", events, actions)
+            actions.forEach(checkNeedsNoSpool)
             if actions.isEmpty { return world.report("the delivery of \(shard.cid) is stuck") }
             if actions == [.finish] {
                 if own == nil { peer.disk.staging[place] = nil }
@@ -82,6 +122,41 @@ final class SimulatedDelivery: Adapter {
             events = try await performConcurrently(actions, shard)
         }
         throw Failure.cancelled
+    }
+
+    /// A shard without a spool keeps every stream until it has ended, takes its other files only from
+    /// the holders, and fails only if it has lost more files than its redundancy tolerates.
+    private func checkNeedsNoSpool(_ action: DeliveryMachine.Action) {
+        guard let neededSourceCount else { return }
+        switch action {
+        case .install: world.report("a shard without a spool is installed")
+        case .send(let send) where !send.usesStream && send.sources.count < neededSourceCount:
+            world.report("a file is rebuilt from \(send.sources.count) others")
+        case .perform(.reallocateShard) where finishedStreamCount < streams.count:
+            world.report("a shard without a spool is reallocated before its streams have ended")
+        case .fail(.undeliverable(.tooFewFiles)):
+            world.count(.lostOpenShard)
+            if finishedStreamCount < streams.count || storedStreamCount >= neededSourceCount {
+                world.report("a shard fails although its holders can have enough of its files")
+            }
+        default: break
+        }
+    }
+
+    /// Whether enough sources of a rebuilt file can be read.
+    private func canRead(_ sources: [DeliveryMachine.Source]) async throws -> Bool {
+        var readableCount = 0
+        for source in sources {
+            let result = try await attempt {
+                try await continuing(to: source.target.peer) {
+                    try await daemon.call(holder: source.target.peer, "read a signed file") {
+                        $0.store.holder.disk.files[source.file]?.isCorrect == true
+                    }
+                }
+            }
+            if case .success(true) = result { readableCount += 1 }
+        }
+        return readableCount >= neededSourceCount ?? 0
     }
 
     private func performConcurrently(_ actions: [DeliveryMachine.Action], _ shard: ShardDescription)
@@ -109,6 +184,12 @@ final class SimulatedDelivery: Adapter {
             own = try await daemon.reconciler.renewClaim(on: old, generation: generation)
             return .stored(peer.directory.receipt(for: shard, generation: generation))
         case .send(let send):
+            if !send.usesStream, !send.sources.isEmpty {
+                guard try await canRead(send.sources) else {
+                    return .rebuildFailed(send.target.peer, cause: "too few holders respond")
+                }
+                world.count(.rebuiltFromHolders)
+            }
             let result = try await attempt { try await transmit(send) }
             if case .success(let receipt) = result { return .stored(receipt) }
             if world.mistake == .forgesReceipt, let target = world.holder(send.target.peer) {
@@ -143,7 +224,9 @@ final class SimulatedDelivery: Adapter {
         let file = world.mistake == .sendsWrongFragment ? fragments.first ?? send.file : send.file
         if send.usesStream, let stream = streams.first(where: { $0.target == send.target }) {
             stream.body.resolve(.complete(file))
+            defer { finishedStreamCount += 1 }
             let receipt = try await tasks.wait(for: stream.response).get()
+            storedStreamCount += 1
             world.count(.streamedFile)
             return receipt
         }

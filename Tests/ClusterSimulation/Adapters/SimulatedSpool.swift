@@ -20,14 +20,14 @@ final class SimulatedSpool: Adapter {
         self.daemon = daemon
     }
 
-    func start(number: Int, mode: CommitMachine.WriterMode) {
+    func start(number: Int, mode: CommitMachine.WriterMode, mayOmitSpool: Bool) {
         let delivery = SimulatedDelivery(number: number, of: plan, in: daemon)
         deliveries.append(delivery)
         openBlocks = []
         isReplaying = mode == .replay
         if isReplaying { return }
         peer.disk.staging[delivery.place] = SimulatedDisk.Staged()
-        delivery.openStreams()
+        delivery.openStreams(mayOmitSpool: mayOmitSpool)
     }
 
     func write(_ block: Block, number: Int) async throws {

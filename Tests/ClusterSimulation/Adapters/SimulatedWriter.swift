@@ -105,7 +105,9 @@ final class SimulatedWriter: Adapter {
         case .wait(let duration):
             world.growth?.checkMayWait(for: peer.state.shards(ofUpload: upload), in: peer.state)
             try await tasks.sleep(duration.inMilliseconds, "wait")
-        case .startWriter(let number, let mode): files.start(number: number, mode: mode)
+        case .startWriter(let number, let mode):
+            let mayOmitSpool = machine.openShard?.mayOmitSpool == true
+            files.start(number: number, mode: mode, mayOmitSpool: mayOmitSpool)
         case .reserveSpool: try await daemon.disk("reserve the spool", needsSpace: true)
         case .closeFile(let number, let shard): try await files.close(number: number, as: shard)
         case .deliver(let number, let sequel): files.deliver(number: number, then: sequel)
