@@ -59,6 +59,15 @@ package struct ReplicaClaims: Sendable {
         try await driver.read { [id] in $0.generationToStore(ofShard: shard, on: id) }
     }
 
+    /// Call it after installing a file, and before its generation is checked against the state.
+    ///
+    /// If the file has replaced a corrupt one, the scrubber's report may still be on its way, and would
+    /// then apply to this file. Reporting it first gives the new file a later generation.
+    func settleDamage(replacedBy copy: ShardCopyID) async throws {
+        guard store.takeReplacedDamage(of: copy) else { return }
+        try await driver.settle(.markDamaged(id, shard: copy.shard, generation: copy.generation))
+    }
+
     /// Moves the claim on a copy to a later generation of it.
     ///
     /// - Returns: The copy as it is called now.

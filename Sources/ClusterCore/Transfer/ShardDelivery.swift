@@ -218,6 +218,7 @@ package final class ShardDelivery: Sendable {
             case .install:
                 let copy = if let own { own } else { try await install(source.staged) }
                 own = copy
+                try await environment.claims.settleDamage(replacedBy: copy)
                 events.append(.stored(environment.receipt(for: copy, of: source.staged)))
             case .renew(let generation):
                 guard let old = own else { preconditionFailure("renewal follows installation") }

@@ -150,6 +150,7 @@ package struct ShardIntake: Sendable {
             _ = try storage.store.install(staged, generation: copy.generation)
         }
         do {
+            try await claims.settleDamage(replacedBy: copy)
             let renewal = try await environment.driver.read { [id = environment.id] in
                 IntakeRules.renewal(of: copy, on: id, in: $0)
             }

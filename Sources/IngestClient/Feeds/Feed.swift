@@ -36,7 +36,7 @@ package struct Feed {
         var attemptCount = 0
     }
 
-    /// For a batch that loses a race with another writer of the dataset, or with a repair.
+    /// For a batch that loses a race with another writer of the dataset.
     private static let attemptLimit = 3
 
     private let files: SettledFiles
@@ -196,16 +196,16 @@ package struct Feed {
             if let error = cause as? IOError, !error.isGone { skip(path, because: "\(error)") }
             return [retrying(batch.paths.filter { $0 != path }, attemptCount: batch.attemptCount)]
         }
-        guard let refusal = cause as? ClientError else { throw error }
+        guard let refusal = cause as? ClientError,
+            [.preconditionFailed, .typeConflict, .uncommittedObjects].contains(refusal.errorCode)
+        else { throw error }
         if [.noSpace, .quotaExceeded].contains(refusal.errorCode) {
             return divideBySize(batch, after: error, because: refusal.description)
         }
         let attemptCount = batch.attemptCount + 1
-        if Self.mayBeRace(refusal), attemptCount < Self.attemptLimit {
+        if refusal.errorCode == .preconditionFailed, attemptCount < Self.attemptLimit {
             return [retrying(batch.paths, attemptCount: attemptCount)]
         }
-        guard [.preconditionFailed, .typeConflict, .uncommittedObjects].contains(refusal.errorCode)
-        else { throw error }
         // The service does not say for certain which paths it has refused.
         let paths = Self.sorted(batch.paths)
         guard paths.count == 1 else {
@@ -247,14 +247,6 @@ package struct Feed {
         for path in Self.sorted(skipped) {
             skip(path, because: "a file of this size does not fit; free space, or raise the quota")
         }
-    }
-
-    private static func mayBeRace(_ refusal: ClientError) -> Bool {
-        // A holder can report the corrupt shard that this run has read just as the run replaces it.
-        // The code alone would also cover an upload that an operator has aborted.
-        let isShardLost =
-            refusal.errorCode == .uploadGone && refusal.cause.contains("send the upload again")
-        return isShardLost || refusal.errorCode == .preconditionFailed
     }
 
     private func isAbout(_ path: Path, _ error: any Error) -> Bool {

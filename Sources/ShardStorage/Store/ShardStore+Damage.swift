@@ -50,6 +50,13 @@ extension ShardStore {
         }
     }
 
+    /// Whether the copy's file has replaced a condemned one since the last call.
+    package func takeReplacedDamage(of copy: ShardCopyID) -> Bool {
+        state.withLock { state in
+            state.copies[copy].flatMap { state.replacedWhileCondemned.remove($0) } != nil
+        }
+    }
+
     /// Notes that a copy was read and is whole.
     package func acquit(_ copy: ShardCopyID) {
         state.withLock { state in

@@ -42,6 +42,8 @@ struct ShardStoreState {
     let suspicions = WakeSignal()
     /// Those of them that were read and are damaged for certain.
     var condemned: Set<UInt32> = []
+    /// Those that were condemned when a new file took their name.
+    var replacedWhileCondemned: Set<UInt32> = []
     /// Sealed copies that belong to a committed root, so that their blocks may be read.
     var readable: Set<UInt32> = []
     /// All other copies, so that listing them does not scan the store.
@@ -93,7 +95,7 @@ struct ShardStoreState {
     /// The file of a copy was replaced by a good one of the same content.
     mutating func replaced(_ serial: UInt32) {
         damaged.remove(serial)
-        condemned.remove(serial)
+        if condemned.remove(serial) != nil { replacedWhileCondemned.insert(serial) }
         unusable.remove(serial)
         close(serial)
     }
@@ -120,6 +122,7 @@ struct ShardStoreState {
         unusable.remove(serial)
         damaged.remove(serial)
         condemned.remove(serial)
+        replacedWhileCondemned.remove(serial)
         if lastHit == serial { lastHit = nil }
         defer { close(serial) }
         return ForgottenCopy(copy: copy, serial: serial, open: open[serial], lastClaim: lastClaim)

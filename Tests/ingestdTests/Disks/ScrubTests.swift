@@ -29,4 +29,21 @@ struct ScrubTests {
             #expect(try await isListedAsIntact() == true)
         }
     }
+
+    @Test(arguments: [0, 1])
+    func aLateReportOfDamageSparesTheFileThatHasReplacedIt(diskCount: Int) async throws {
+        try await InProcessAPI.run(diskCount: diskCount) { api in
+            let peer = api.daemon.peer
+            _ = try await api.add(["file": "content"], "name=first")
+            let holder = try await peer.driver.read { $0.holders[0].peer }
+            let store = (peer.storage.disks[holder] ?? peer.storage).store
+            let copy = try #require(store.copies.first)
+            #expect(store.condemn(copy, lastClaim: store.lastClaim(on: copy)))
+            _ = try await api.add(["file": "content"], "name=second")
+            try await peer.driver.perform(
+                .markDamaged(holder, shard: copy.shard, generation: copy.generation))
+            let listed = try await peer.driver.read { $0.shard(copy.shard)?.copy(on: holder) }
+            #expect(listed?.isGood == true)
+        }
+    }
 }
