@@ -32,8 +32,7 @@ extension PinsetState {
             case .committed(let root, _): upload.phase = .committed(root: root, at: time)
             case .aborted(let reason, _): upload.phase = .aborted(reason: reason, at: time)
             }
-            uploads[upload.id] = upload
-            dirty.uploads.append(upload.id)
+            uploadTable.update(upload.id) { $0 = upload }
         }
         return .done
     }

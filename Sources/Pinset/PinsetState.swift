@@ -32,7 +32,7 @@ package struct PinsetState: Sendable {
     package internal(set) var modes: Set<ClusterMode> = []
 
     var peers: [PeerID: PeerRecord] = [:]
-    var uploads: [UploadID: UploadRecord] = [:]
+    var uploadTable = UploadTable()
     /// Shards of open uploads and of roots; an ended upload's go to its root or away.
     var manifests: [UploadID: Manifest] = [:]
     var shards = ShardTable()
@@ -72,9 +72,6 @@ package struct PinsetState: Sendable {
     var unindexedLayouts = SortedSet<UploadID>()
     /// Manifests that are kept as a layer or are being released.
     var detached: Set<UploadID> = []
-    var openUploads: Set<UploadID> = []
-    /// Ended uploads in the order they ended.
-    var endedUploads: [UploadID] = []
 
     /// What the last command has caused. The owner saves them with `drainChanges`.
     package internal(set) var auditEntries: [AuditEntry] = []

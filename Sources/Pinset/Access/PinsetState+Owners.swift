@@ -139,8 +139,7 @@ extension PinsetState {
     /// Gives open uploads to the owner that their token has joined.
     mutating func transferUploads(of old: String, to new: String) {
         for upload in clientUploads(where: { $0.owner == old }) {
-            uploads[upload.id]?.options.owner = new
-            dirty.uploads.append(upload.id)
+            uploadTable.update(upload.id) { $0.options.owner = new }
         }
     }
 

@@ -73,14 +73,14 @@ extension PinsetState {
                 ? .completed(at: logTime) : .committed(root: commit.root, at: logTime)
         }
         let result = save(plan.claim)
-        for item in sealed { uploads[item.upload]?.result = result }
+        for item in sealed { uploadTable.update(item.upload) { $0.result = result } }
         let options = uploads[id]?.options
         updateRoot(commit.root, to: record, verified: options?.reusesShards == true ? nil : id)
         if !record.uploads.contains(added.upload) { _ = releaseManifest(added.upload) }
         guard let options else { return }
         if let keyed = commit.keyedUpload {
             self.record(KeyedRequest(upload: keyed, root: commit.root), writtenWith: options)
-            uploads[keyed]?.result = result
+            uploadTable.update(keyed) { $0.result = result }
         }
         removeCommittedWrites(of: options, result: result)
         if let dataset = claim.version?.dataset {

@@ -239,8 +239,9 @@ extension PinsetState {
         options.expectedByteCount = nil
         // The record of a batch is forgotten much earlier than that of a client's upload.
         options.request?.isBatch = false
-        uploads[request.upload] = UploadRecord(
-            id: request.upload, options: options, openedAt: logTime, openedIndex: appliedIndex)
+        uploadTable.open(
+            UploadRecord(
+                id: request.upload, options: options, openedAt: logTime, openedIndex: appliedIndex))
         end(request.upload, .committed(root: request.root, at: logTime))
     }
 

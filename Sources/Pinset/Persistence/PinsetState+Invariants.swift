@@ -134,12 +134,9 @@ extension PinsetState {
     }
 
     private func uploadFindings() -> [String] {
-        var findings: [String] = []
+        var findings = uploadTable.findings
         for upload in uploads.values {
             let manifest = manifests[upload.id]
-            if upload.isOpen != openUploads.contains(upload.id) {
-                findings.append("upload \(upload.id) is not listed by its phase")
-            }
             if upload.isOpen, manifest == nil || manifest?.root != nil {
                 findings.append("open upload \(upload.id) has no manifest of its own")
             }
@@ -152,10 +149,6 @@ extension PinsetState {
             if upload.isOpen, let leader = upload.leader, !openUploads.contains(leader) {
                 findings.append("stream \(upload.id) has outlived its leader")
             }
-        }
-        let ended = uploads.values.filter { !$0.isOpen }
-        if Set(endedUploads) != Set(ended.map(\.id)) || endedUploads.count != ended.count {
-            findings.append("the list of finished uploads differs from the uploads")
         }
         var rootOfLayout: [UploadID: CID] = [:]
         for root in Array(roots.values) + removedRoots.values.map(\.record) {

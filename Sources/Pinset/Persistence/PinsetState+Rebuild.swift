@@ -86,11 +86,7 @@ extension PinsetState {
     }
 
     private mutating func markCommitted(_ id: UploadID, root: CID) throws(Refusal) {
-        var upload = try openRecord(id)
-        upload.phase = .committed(root: root, at: logTime)
-        upload.endedIndex = upload.openedIndex
-        uploads[id] = upload
-        openUploads.remove(id)
-        endedUploads.append(id)
+        let index = try openRecord(id).openedIndex
+        uploadTable.end(id, as: .committed(root: root, at: logTime), at: index, ordersByID: false)
     }
 }

@@ -39,8 +39,7 @@ extension PinsetState {
         for member in earlierMembers {
             updatePeer(member.peer) { $0.droppingByteCount = member.droppingByteCount }
         }
-        for id in forgotten { uploads[id] = nil }
-        endedUploads.removeAll(where: forgotten.contains)
+        uploadTable.forget(forgotten)
         _ = effects.drain()
         return open.filter { $0.options.purpose == .content }
     }

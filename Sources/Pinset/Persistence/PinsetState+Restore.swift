@@ -22,9 +22,7 @@ extension PinsetState {
             case .peer:
                 let peer = try RowKey.decodePeer(row.key)
                 peers[peer] = try PeerRecord(peer, rowValue: value)
-            case .upload:
-                let id = try RowKey.decodeUpload(row.key)
-                uploads[id] = try UploadRecord(id, rowValue: value)
+            case .upload: try uploadTable.restore(key: row.key, value)
             case .uploadShard:
                 let use = try RowKey.decodeEntry(row.key)
                 let entry = try Manifest.Entry(rowValue: value)
@@ -67,6 +65,7 @@ extension PinsetState {
         }
         guard let header else { throw .badValue(what: "state without a header row") }
         try restoreHeader(header, requestEntries)
+        uploadTable.finishRestoring()
         try restoreManifests(entries)
         entries = [:]
         shards = try shardRows.finish(expectingPackedRows: rules.hasPackedRows)
@@ -117,7 +116,6 @@ extension PinsetState {
         _ entries: [UploadID: [NumberedEntry]]
     ) throws(WireError) {
         for upload in uploads.values where upload.isOpen {
-            openUploads.insert(upload.id)
             try restore(Manifest(opening: upload), of: upload.id)
         }
         for root in roots.values { try restoreLayouts(of: root, isPinned: true) }
@@ -199,9 +197,6 @@ extension PinsetState {
         sortedPeers = peers.keys.sorted()
         updateSites()
         for (token, owner) in owners.byToken { tokens[token]?.owner = owner }
-        endedUploads = uploads.values.filter { !$0.isOpen }.sorted {
-            ($0.endedIndex ?? .beforeFirst, $0.id) < ($1.endedIndex ?? .beforeFirst, $1.id)
-        }.map(\.id)
         for id in manifests.keys.sorted() {
             for (number, entry) in (manifests[id]?.entries ?? []).enumerated() {
                 guard case .sealed(let cid) = entry else { continue }

@@ -21,6 +21,7 @@ extension PinsetState {
 
     mutating func forgetChanges() {
         dirty = DirtyRows()
+        uploadTable.forgetChanges()
         savedHolderCount = shards.holders.ids.count
         (catalog.dirtyClaims, catalog.dirtyDatasets, owners.dirty) = ([], [], [])
         catalog.dirtyDrafts = []
@@ -52,87 +53,80 @@ extension PinsetState {
         return digest.value
     }
 
-    /// Declares the keys and values of each table. A key without a value is a deletion.
-    ///
     /// - Parameter body: Returns whether to continue.
     private func visitRows(of table: StateTable, changedOnly: Bool, _ body: (RowChange) -> Bool) {
-        func visit<Key>(
-            _ all: @autoclosure () -> [Key], changed: @autoclosure () -> some Sequence<Key>,
-            _ bytes: (Key) -> [UInt8], _ value: (Key) -> CBOR?
-        ) {
-            for key in RowKey.ordered(changedOnly ? Array(changed()) : all(), by: bytes) {
-                let name = bytes(key)
-                let row = value(key).map { StateRow(table: table, key: name, value: $0.encoded) }
-                guard body(row.map { .upsert($0) } ?? .delete(table, key: name)) else { return }
-            }
+        withoutActuallyEscaping(body) {
+            visitRows(RowVisitor(table: table, changedOnly: changedOnly, body: $0))
         }
-        switch table {
+    }
+
+    private func visitRows(_ rows: RowVisitor) {
+        switch rows.table {
         case .header:
-            if dirty.header || !changedOnly { _ = body(.upsert(headerRow)) }
+            if dirty.header || !rows.changedOnly { _ = rows.body(.upsert(headerRow)) }
         case .peer:
-            visit(sortedPeers, changed: dirty.peers, RowKey.peer) { peers[$0]?.rowValue }
-        case .upload:
-            visit(uploads.keys.sorted(), changed: dirty.uploads, RowKey.upload) {
-                uploads[$0]?.rowValue
-            }
+            rows.visit(sortedPeers, changed: dirty.peers, RowKey.peer) { peers[$0]?.rowValue }
+        case .upload: uploadTable.visit(rows)
         case .uploadShard:
-            visit(allShardUses, changed: dirty.entries, RowKey.entry) { entry($0)?.rowValue }
+            rows.visit(allShardUses, changed: dirty.entries, RowKey.entry) { entry($0)?.rowValue }
         case .shard:
-            visit(allShardRows.sorted(), changed: changedShardRows, RowKey.cid, shardRow)
+            rows.visit(allShardRows.sorted(), changed: changedShardRows, RowKey.cid, shardRow)
         case .root:
-            visit(Array(rootIndex.all), changed: dirty.roots, RowKey.cid) { roots[$0]?.rowValue }
+            rows.visit(Array(rootIndex.all), changed: dirty.roots, RowKey.cid) {
+                roots[$0]?.rowValue
+            }
         case .drop:
-            visit(allDropKeys, changed: dirty.drops, RowKey.drop) {
+            rows.visit(allDropKeys, changed: dirty.drops, RowKey.drop) {
                 drops[$0.peer]?[$0.shard]?.rowValue
             }
         case .request:
-            visit(requests.entries.map(\.logIndex), changed: dirty.requests, RowKey.request) {
+            rows.visit(requests.entries.map(\.logIndex), changed: dirty.requests, RowKey.request) {
                 requests.entry(at: $0)?.rowValue
             }
         case .removedRoot:
-            visit(Array(removedRoots.keys), changed: dirty.removedRoots, RowKey.upload) {
+            rows.visit(Array(removedRoots.keys), changed: dirty.removedRoots, RowKey.upload) {
                 removedRoots[$0]?.rowValue
             }
         case .token:
-            visit(tokens.values.map(\.digest), changed: dirty.tokens, \.self) {
+            rows.visit(tokens.values.map(\.digest), changed: dirty.tokens, \.self) {
                 token(digest: $0)?.rowValue
             }
         case .detached:
-            visit(detached.sorted(), changed: dirty.detached, RowKey.upload) {
+            rows.visit(detached.sorted(), changed: dirty.detached, RowKey.upload) {
                 manifests[$0]?.rowValue
             }
         case .index:
-            visit(indexes.keys.sorted(), changed: dirty.indexes, RowKey.upload) {
+            rows.visit(indexes.keys.sorted(), changed: dirty.indexes, RowKey.upload) {
                 indexes[$0]?.rowValue
             }
         case .claim:
-            visit(catalog.claims.keys.sorted(), changed: catalog.dirtyClaims, RowKey.claim) {
+            rows.visit(catalog.claims.keys.sorted(), changed: catalog.dirtyClaims, RowKey.claim) {
                 catalog.claims[$0]?.wire
             }
         case .dataset:
             let changed = catalog.dirtyDatasets
-            visit(Array(catalog.datasets.keys), changed: changed, RowKey.dataset) {
+            rows.visit(Array(catalog.datasets.keys), changed: changed, RowKey.dataset) {
                 catalog.datasets[$0]?.wire
             }
         case .owner:
-            visit(Array(owners.records.keys), changed: owners.dirty, RowKey.text) {
+            rows.visit(Array(owners.records.keys), changed: owners.dirty, RowKey.text) {
                 owners.records[$0]?.wire
             }
         case .draft:
-            visit(allDrafts.map(\.id), changed: catalog.dirtyDrafts, RowKey.draft) {
+            rows.visit(allDrafts.map(\.id), changed: catalog.dirtyDrafts, RowKey.draft) {
                 draft($0)?.wire
             }
         case .holder:
-            visit(
+            rows.visit(
                 holderRows(from: 0), changed: holderRows(from: savedHolderCount), RowKey.holder,
                 holderRow)
         case .importJob:
-            visit(Array(imports.jobs.keys), changed: imports.dirty, RowKey.text) {
+            rows.visit(Array(imports.jobs.keys), changed: imports.dirty, RowKey.text) {
                 importJob($0)?.wire
             }
         case .recovery:
             let changed: [DatasetID?] = (dirty.recoveries ? recoveryRowKeys : []) + dirty.draftEnds
-            visit(recoveryRowKeys, changed: changed, RowKey.recovery, recoveryRow)
+            rows.visit(recoveryRowKeys, changed: changed, RowKey.recovery, recoveryRow)
         }
     }
 

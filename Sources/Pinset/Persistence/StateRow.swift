@@ -76,7 +76,6 @@ struct DropKey {
 struct DirtyRows: Sendable {
     var header = false
     var peers: Set<PeerID> = []
-    var uploads: [UploadID] = []
     var entries: [ShardUse] = []
     var shards: [CID] = []
     var roots: [CID] = []

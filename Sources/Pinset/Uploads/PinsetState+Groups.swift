@@ -23,8 +23,7 @@ extension PinsetState {
 
     mutating func noteNodes(inStream id: UploadID) throws(Refusal) {
         guard try openRecord(id).leader != nil else { throw .wrongPurpose(of: id) }
-        uploads[id]?.lease?.hasNodes = true
-        dirty.uploads.append(id)
+        uploadTable.update(id) { $0.lease?.hasNodes = true }
     }
 
     mutating func join(_ id: UploadID, _ options: UploadOptions, leader leaderID: UploadID)
@@ -44,8 +43,7 @@ extension PinsetState {
         }
         _ = try openUpload(id, options)
         grantLease(to: id, seconds: lease.seconds)
-        uploads[id]?.lease?.group = leaderID
-        uploads[leaderID]?.lease?.group = leaderID
-        dirty.uploads.append(leaderID)
+        uploadTable.update(id) { $0.lease?.group = leaderID }
+        uploadTable.update(leaderID) { $0.lease?.group = leaderID }
     }
 }

@@ -145,15 +145,13 @@ extension PinsetState {
             manifest.entries[number].shard.map(uses(of:))?.contains { held.contains($0.upload) }
                 == true
         }
-        uploads[id]?.lease = lease
-        dirty.uploads.append(id)
+        uploadTable.update(id) { $0.lease = lease }
         assign(id, to: .upload(wantsRepair: true), manifest.policy)
     }
 
     private mutating func fence(_ id: UploadID, _ fence: UploadLease.Fence) {
         releaseReservations(of: id)
-        uploads[id]?.lease?.fence = fence
-        dirty.uploads.append(id)
+        uploadTable.update(id) { $0.lease?.fence = fence }
         // The holders delete its unsealed files, as they do when an upload ends.
         effects.changes.endedUploads.insert(id)
     }

@@ -77,8 +77,7 @@ extension PinsetState {
         for cid in cids { try checkReuse(of: cid, from: layers, replacing: replaced, by: id) }
         truncate(id, to: start)
         if upload.lease != nil, upload.lease?.firstReusedNumber == nil {
-            uploads[id]?.lease?.firstReusedNumber = start
-            dirty.uploads.append(id)
+            uploadTable.update(id) { $0.lease?.firstReusedNumber = start }
         }
         for (offset, cid) in cids.enumerated() {
             addUse(ShardUse(upload: id, number: start + offset), of: cid)

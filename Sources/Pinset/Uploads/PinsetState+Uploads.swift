@@ -42,10 +42,8 @@ extension PinsetState {
             id: id, options: options, openedAt: logTime, openedIndex: appliedIndex)
         upload.stackedBaseLayers = options.base.flatMap { stacks[$0]?.layers } ?? []
         upload.sourceLayers = options.sources.flatMap(layers(of:))
-        uploads[id] = upload
+        uploadTable.open(upload)
         manifests[id] = Manifest(opening: upload)
-        openUploads.insert(id)
-        dirty.uploads.append(id)
     }
 
     mutating func commitUpload(_ id: UploadID, _ commit: UploadCommit) throws(Refusal) -> Outcome {
@@ -115,8 +113,7 @@ extension PinsetState {
 
     mutating func renewUpload(_ id: UploadID) throws(Refusal) -> Outcome {
         _ = try openRecord(id)
-        uploads[id]?.renewals += 1
-        dirty.uploads.append(id)
+        uploadTable.update(id) { $0.renewals += 1 }
         return .done
     }
 
@@ -132,17 +129,9 @@ extension PinsetState {
         let forgotten = endedUploads.prefix(Self.forgetLimit).prefix { id in
             (uploads[id]?.endedAt).map { $0 < time } ?? true
         }
-        for id in forgotten {
-            uploads[id] = nil
-            dirty.uploads.append(id)
-        }
-        endedUploads.removeFirst(forgotten.count)
+        uploadTable.forget(Set(forgotten))
         let outdated = Set(endedUploads.filter(isOutdatedInternal).prefix(Self.forgetLimit))
-        for id in outdated.sorted() {
-            uploads[id] = nil
-            dirty.uploads.append(id)
-        }
-        endedUploads.removeAll(where: outdated.contains)
+        uploadTable.forget(outdated)
         forgetDrops()
         return .forgotten(count: forgotten.count + outdated.count)
     }
@@ -173,19 +162,9 @@ extension PinsetState {
     }
 
     mutating func end(_ id: UploadID, _ phase: UploadRecord.Phase) {
-        uploads[id]?.phase = phase
-        uploads[id]?.endedIndex = appliedIndex
-        openUploads.remove(id)
-        // The uploads that one command ends are ordered by ID, as they are after a restart.
-        let later = endedUploads.reversed().prefix {
-            rules.ordersEndedUploads && uploads[$0]?.endedIndex == appliedIndex && $0 > id
-        }
-        endedUploads.insert(id, at: endedUploads.count - later.count)
-        dirty.uploads.append(id)
+        let held = uploadTable.end(
+            id, as: phase, at: appliedIndex, ordersByID: rules.ordersEndedUploads)
         effects.changes.endedUploads.insert(id)
-        let held = uploads[id]?.heldLayers ?? []
-        uploads[id]?.stackedBaseLayers = []
-        uploads[id]?.sourceLayers = []
         for layer in held where manifests[layer]?.owner == .base && !isInStack(layer) {
             _ = releaseManifest(layer)
         }

@@ -86,9 +86,10 @@ extension PinsetState {
         owned.owner = options.owner.map(currentOwner)
         let sourceLayers = options.sources.flatMap(layers(of:))
         let baseLayers = options.base.flatMap { stacks[$0]?.layers } ?? []
-        uploads[id]?.options = owned
-        uploads[id]?.stackedBaseLayers = baseLayers
-        uploads[id]?.sourceLayers = sourceLayers
-        dirty.uploads.append(id)
+        uploadTable.update(id) {
+            $0.options = owned
+            $0.stackedBaseLayers = baseLayers
+            $0.sourceLayers = sourceLayers
+        }
     }
 }
