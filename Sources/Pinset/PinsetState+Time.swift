@@ -22,7 +22,7 @@ extension PinsetState {
         }
         for member in allRecords {
             guard case .down(let since) = member.status, since > time else { continue }
-            updatePeer(member.peer) { $0.status = .down(since: time) }
+            holderTable.update(member.peer) { $0.status = .down(since: time) }
         }
         for var upload in uploads.values.filter({ ($0.endedAt ?? $0.openedAt) > time }) {
             upload.openedAt = min(upload.openedAt, time)

@@ -31,7 +31,7 @@ package struct PinsetState: Sendable {
     }
     package internal(set) var modes: Set<ClusterMode> = []
 
-    var peers: [PeerID: PeerRecord] = [:]
+    var holderTable = HolderTable()
     var uploadTable = UploadTable()
     /// Shards of open uploads and of roots; an ended upload's go to its root or away.
     var manifests: [UploadID: Manifest] = [:]
@@ -56,8 +56,6 @@ package struct PinsetState: Sendable {
 
     // Derived from the rest, never saved.
 
-    /// Ascending.
-    var sortedPeers: [PeerID] = []
     var rootIndex = RootIndex()
     /// Roots of each cluster DAG, ascending.
     var rootsOfClusterDAG: [CID: [CID]] = [:]

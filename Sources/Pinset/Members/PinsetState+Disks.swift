@@ -14,18 +14,20 @@ extension PinsetState {
                 }
                 removeHolder(peer)
             }
-            updatePeer(peer) { ($0.storesShards, $0.failureDomain) = (storesShards, domain) }
+            holderTable.update(peer) {
+                ($0.storesShards, $0.failureDomain) = (storesShards, domain)
+            }
         case .attach(let join): try attach(join)
         case .setFault(let disk, let owner, let fault):
             guard peers[disk]?.disk?.owner == owner else {
                 throw .badArgument("disk \(disk) is not attached to peer \(owner)")
             }
-            updatePeer(disk) { $0.disk?.fault = fault }
+            holderTable.update(disk) { $0.disk?.fault = fault }
             refreshDisks(of: owner)
         case .setDraining(let holder, let isDraining):
             try checkHolder(holder)
             if isDraining { try checkLocks(allowDraining: [holder]) }
-            updatePeer(holder) { $0.isDraining = isDraining }
+            holderTable.update(holder) { $0.isDraining = isDraining }
         case .remove(let holder, let acceptingLoss, let acceptingWeaker):
             try checkHolder(holder)
             try checkRemoval(
@@ -66,15 +68,15 @@ extension PinsetState {
                 // A disk that is already down keeps its time, so its grace period continues.
                 record.status = owner.isUp ? .down(since: logTime) : owner.status
             }
-            if record != former { updatePeer(record.peer) { $0 = record } }
+            if record != former { holderTable.update(record.peer) { $0 = record } }
         }
     }
 
     /// Forgets the files of a holder, and the record of a disk.
     mutating func removeHolder(_ id: PeerID) {
         loseCopies(of: id)
-        guard peers[id]?.isMember == true else { return removeRecord(id) }
-        updatePeer(id) {
+        guard peers[id]?.isMember == true else { return holderTable.remove(id) }
+        holderTable.update(id) {
             ($0.storesShards, $0.isDraining, $0.capacityByteCount) = (false, false, 0)
         }
     }
@@ -101,9 +103,9 @@ extension PinsetState {
                 PeerJoin(peer: join.disk, name: "", storageID: join.storageID, capacityByteCount: 0)
             )
             record.isDraining = peers[join.attachment.owner].map(summary)?.isDraining == true
-            insertRecord(record)
+            holderTable.insert(record)
         }
-        updatePeer(join.disk) {
+        holderTable.update(join.disk) {
             ($0.disk, $0.failureDomain, $0.isDemoted) = (join.attachment, nil, false)
             $0.capacityByteCount = join.capacityByteCount
         }

@@ -55,7 +55,7 @@ extension PinsetState {
     package func canDrain(_ ids: Set<PeerID>) -> Bool {
         var state = self
         for id in withDisks(ids) where peers[id] != nil {
-            state.updatePeer(id) { $0.isDraining = true }
+            state.holderTable.update(id) { $0.isDraining = true }
         }
         return state.drainShortfallByteCount == 0
             && state.drainingHolders.allSatisfy { holder in

@@ -8,7 +8,7 @@ extension PinsetState {
     {
         for member in members { _ = try existingMember(member) }
         for member in members {
-            updatePeer(member) { $0.maintenanceEnd = end }
+            holderTable.update(member) { $0.maintenanceEnd = end }
             refreshDisks(of: member)
         }
         effects.changes.membership = true
@@ -41,7 +41,7 @@ extension PinsetState {
                 "peer \(record.name) is the last one that may vote; add a peer, or cancel another "
                     + "peer's demotion first")
         }
-        updatePeer(id) { $0.isDemoted = isDemoted }
+        holderTable.update(id) { $0.isDemoted = isDemoted }
         effects.changes.membership = true
         return .done
     }

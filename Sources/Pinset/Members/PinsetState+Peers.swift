@@ -6,7 +6,7 @@ extension PinsetState {
     mutating func joinPeer(_ join: PeerJoin) throws(Refusal) -> Outcome {
         try checkStorage(join.storageID, of: join.peer, capacityByteCount: join.capacityByteCount)
         guard let known = peers[join.peer] else {
-            insertRecord(PeerRecord(join))
+            holderTable.insert(PeerRecord(join))
             updateSites()
             effects.changes.membership = true
             return .done
@@ -20,7 +20,7 @@ extension PinsetState {
             }
             loseCopies(of: join.peer)
         }
-        updatePeer(join.peer) {
+        holderTable.update(join.peer) {
             $0.name = join.name
             $0.addresses = join.addresses
             $0.zone = join.zone
@@ -39,14 +39,14 @@ extension PinsetState {
         guard byteCount >= 0 else {
             throw .badArgument("a capacity of \(byteCount) bytes makes no sense")
         }
-        updatePeer(peer) { $0.capacityByteCount = byteCount }
+        holderTable.update(peer) { $0.capacityByteCount = byteCount }
         effects.changes.membership = true
         return .done
     }
 
     mutating func setStatus(_ peer: PeerID, _ status: PeerStatus) throws(Refusal) -> Outcome {
         _ = try existingMember(peer)
-        updatePeer(peer) { $0.status = status }
+        holderTable.update(peer) { $0.status = status }
         refreshDisks(of: peer)
         effects.changes.membership = true
         return .done
@@ -56,7 +56,7 @@ extension PinsetState {
         try checkMember(peer)
         let ids = withDisks([peer])
         if isDraining { try checkLocks(allowDraining: ids) }
-        for id in ids { updatePeer(id) { $0.isDraining = isDraining } }
+        for id in ids { holderTable.update(id) { $0.isDraining = isDraining } }
         updateSpread()
         effects.changes.membership = true
         return .done
@@ -71,7 +71,7 @@ extension PinsetState {
             of: ids, named: peer, acceptingLoss: acceptingLoss, acceptingWeaker: acceptingWeaker)
         abandonUploads(coordinatedBy: ids)
         for id in ids.sorted() { loseCopies(of: id) }
-        for id in ids { removeRecord(id) }
+        for id in ids { holderTable.remove(id) }
         updateSites()
         effects.changes.membership = true
         return .done
@@ -118,18 +118,6 @@ extension PinsetState {
         }
     }
 
-    mutating func insertRecord(_ record: PeerRecord) {
-        peers[record.peer] = record
-        sortedPeers.insert(record.peer, at: sortedPeers.partitionPoint { $0 < record.peer })
-        dirty.peers.insert(record.peer)
-    }
-
-    mutating func removeRecord(_ id: PeerID) {
-        peers[id] = nil
-        sortedPeers.removeAll { $0 == id }
-        dirty.peers.insert(id)
-    }
-
     func existingMember(_ peer: PeerID) throws(Refusal) -> PeerRecord {
         guard let record = member(peer) else { throw .unknownPeer(peer) }
         return record
@@ -152,20 +140,7 @@ extension PinsetState {
         }
         drops[peer] = nil
         effects.peers.insert(peer)
-        updatePeer(peer) {
-            $0.copiesByteCount = 0
-            $0.copyCount = 0
-            $0.droppingByteCount = 0
-        }
-    }
-
-    /// Changes a member's record in place.
-    mutating func updatePeer(_ peer: PeerID, _ change: (inout PeerRecord) -> Void) {
-        guard let index = peers.index(forKey: peer) else {
-            preconditionFailure("peer \(peer) is not a member")
-        }
-        change(&peers.values[index])
-        dirty.peers.insert(peer)
+        holderTable.loseFiles(of: peer)
     }
 }
 

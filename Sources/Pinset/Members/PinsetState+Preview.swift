@@ -10,7 +10,7 @@ extension PinsetState {
         clusterVersion = ClusterVersion.newest
         for row in rows {
             let peer = try RowKey.decodePeer(row.key)
-            insertRecord(try PeerRecord(peer, rowValue: try Wire.decode(row.value)))
+            holderTable.insert(try PeerRecord(peer, rowValue: try Wire.decode(row.value)))
         }
         updateSites()
     }
@@ -21,8 +21,8 @@ extension PinsetState {
     package mutating func assume(
         _ disks: [DiskJoin], of member: PeerJoin, declaring domain: FailureDomain?
     ) {
-        if peers[member.peer] == nil { insertRecord(PeerRecord(member)) }
-        updatePeer(member.peer) {
+        if peers[member.peer] == nil { holderTable.insert(PeerRecord(member)) }
+        holderTable.update(member.peer) {
             $0.failureDomain = domain
             $0.capacityByteCount = member.capacityByteCount
             $0.storesShards = $0.storesShards && member.capacityByteCount > 0
@@ -30,7 +30,7 @@ extension PinsetState {
         for join in disks {
             for other in holders(of: member.peer)
             where other.disk?.path == join.attachment.path && other.peer != join.disk {
-                removeRecord(other.peer)
+                holderTable.remove(other.peer)
             }
             saveRecord(of: join)
         }

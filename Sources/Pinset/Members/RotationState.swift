@@ -50,7 +50,7 @@ extension RotationState: WireValue {
 extension PinsetState {
     mutating func setRotation(_ id: PeerID, _ rotation: RotationState?) throws(Refusal) -> Outcome {
         try checkMember(id)
-        updatePeer(id) { $0.rotation = rotation }
+        holderTable.update(id) { $0.rotation = rotation }
         return .done
     }
 }

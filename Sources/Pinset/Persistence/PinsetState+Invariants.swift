@@ -32,7 +32,7 @@ extension PinsetState {
                 copies[copy.peer, default: (0, 0)].byteCount.addClamping(copy.fileByteCount)
             }
         }
-        if peers.keys.sorted() != sortedPeers { findings.append("sorted peers differ from peers") }
+        findings += holderTable.findings
         for peer in Set(reserved.keys).union(copies.keys).sorted() where peers[peer] == nil {
             findings.append("peer \(peer) has shards or reservations but is not a member")
         }

@@ -88,7 +88,7 @@ extension PinsetState {
                 guard case .reserved(let reservation) = manifests[layer.id]?.entries[number] else {
                     continue
                 }
-                giveBack(reservation)
+                holderTable.release(reservation)
             }
             let files = layer.files(ofShard: number).map { found($0, of: shard) } ?? FoundShard()
             lastGeneration = files.receipts.map(\.generation).reduce(lastGeneration) { max($0, $1) }

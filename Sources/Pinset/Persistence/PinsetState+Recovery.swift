@@ -36,8 +36,9 @@ extension PinsetState {
         _ = releaseShards()
         regroup()
         drops = earlierDrops
-        for member in earlierMembers {
-            updatePeer(member.peer) { $0.droppingByteCount = member.droppingByteCount }
+        for (member, earlier) in zip(allRecords, earlierMembers) {
+            let byteCount = member.droppingByteCount - earlier.droppingByteCount
+            holderTable.confirmDrop(byteCount: byteCount, on: member.peer)
         }
         uploadTable.forget(forgotten)
         _ = effects.drain()

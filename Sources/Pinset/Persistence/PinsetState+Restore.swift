@@ -19,9 +19,7 @@ extension PinsetState {
             let value = try Wire.decode(row.value)
             switch row.table {
             case .header: header = value
-            case .peer:
-                let peer = try RowKey.decodePeer(row.key)
-                peers[peer] = try PeerRecord(peer, rowValue: value)
+            case .peer: try holderTable.restore(key: row.key, value)
             case .upload: try uploadTable.restore(key: row.key, value)
             case .uploadShard:
                 let use = try RowKey.decodeEntry(row.key)
@@ -194,7 +192,6 @@ extension PinsetState {
 
     /// - Throws: When a row refers to one that is not there.
     private mutating func restoreDerived() throws(WireError) {
-        sortedPeers = peers.keys.sorted()
         updateSites()
         for (token, owner) in owners.byToken { tokens[token]?.owner = owner }
         for id in manifests.keys.sorted() {

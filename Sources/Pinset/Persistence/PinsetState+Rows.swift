@@ -21,6 +21,7 @@ extension PinsetState {
 
     mutating func forgetChanges() {
         dirty = DirtyRows()
+        holderTable.forgetChanges()
         uploadTable.forgetChanges()
         savedHolderCount = shards.holders.ids.count
         (catalog.dirtyClaims, catalog.dirtyDatasets, owners.dirty) = ([], [], [])
@@ -64,8 +65,7 @@ extension PinsetState {
         switch rows.table {
         case .header:
             if dirty.header || !rows.changedOnly { _ = rows.body(.upsert(headerRow)) }
-        case .peer:
-            rows.visit(sortedPeers, changed: dirty.peers, RowKey.peer) { peers[$0]?.rowValue }
+        case .peer: holderTable.visit(rows)
         case .upload: uploadTable.visit(rows)
         case .uploadShard:
             rows.visit(allShardUses, changed: dirty.entries, RowKey.entry) { entry($0)?.rowValue }

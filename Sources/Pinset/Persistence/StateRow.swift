@@ -75,7 +75,6 @@ struct DropKey {
 /// the end of a large root changes many rows, each of them once.
 struct DirtyRows: Sendable {
     var header = false
-    var peers: Set<PeerID> = []
     var entries: [ShardUse] = []
     var shards: [CID] = []
     var roots: [CID] = []

@@ -61,7 +61,7 @@ extension PinsetState {
         for holder in holders {
             // A peer that continues alone has nowhere to move its shards.
             let isDraining = holders.count > 1 && cluster.draining.contains(holder.peer)
-            updatePeer(holder.peer) { $0.isDraining = isDraining }
+            holderTable.update(holder.peer) { $0.isDraining = isDraining }
         }
         updateSites()
     }

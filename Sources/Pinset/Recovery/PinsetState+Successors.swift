@@ -24,7 +24,7 @@ extension PinsetState {
         }
         abandonUploads(coordinatedBy: withDisks([former]))
         for disk in allRecords where disk.disk?.owner == former {
-            updatePeer(disk.peer) {
+            holderTable.update(disk.peer) {
                 $0.disk?.owner = successor
                 $0.disk?.fault = DiskFailure(.starting, detail: "it is being adopted")
             }

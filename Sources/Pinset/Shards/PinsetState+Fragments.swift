@@ -68,7 +68,7 @@ extension PinsetState {
         if options.purpose == .repair(cid) {
             completeRepair(id)
         } else {
-            giveBack(reservation)
+            holderTable.release(reservation)
             addUse(ShardUse(upload: id, number: number), of: cid)
         }
         return sealed(cid, alreadyHeld: alreadyHeld, surplus: surplus)

@@ -150,7 +150,9 @@ extension PinsetState {
     /// Removes the entries from number `count` on, none of which may still reference a shard.
     mutating func truncate(_ id: UploadID, to count: Int) {
         while let length = manifests[id]?.entries.count, length > count {
-            if case .reserved(let reservation) = manifests[id]?.popLast() { giveBack(reservation) }
+            if case .reserved(let reservation) = manifests[id]?.popLast() {
+                holderTable.release(reservation)
+            }
             dirty.entries.append(ShardUse(upload: id, number: length - 1))
         }
     }
@@ -167,7 +169,7 @@ extension PinsetState {
 
     private mutating func cancelReservation(_ id: UploadID, _ number: Int) {
         if case .reserved(let reservation) = manifests[id]?.entries[number] {
-            giveBack(reservation)
+            holderTable.release(reservation)
         }
         manifests[id]?.set(.vacant, at: number)
         dirty.entries.append(ShardUse(upload: id, number: number))

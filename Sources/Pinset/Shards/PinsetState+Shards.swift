@@ -22,7 +22,7 @@ extension PinsetState {
         let required = asked.asReplicas.requiredFileCount(allocated: reservation.peers.count)
         guard total >= required else { throw .tooFewReceipts(found: total, required: required) }
 
-        giveBack(reservation)
+        holderTable.release(reservation)
         insertShard(description, redundancy: asked, decision: reservation.decision)
         addUse(ShardUse(upload: id, number: number), of: description.cid)
         let surplus = accept(
@@ -88,7 +88,7 @@ extension PinsetState {
         guard !confirmed.isEmpty else { return .done }
         record.pending.removeAll { $0.generation <= generation }
         let byteCount = confirmed.reduce(0) { $0 + $1.fileByteCount }
-        updatePeer(peer) { $0.droppingByteCount -= byteCount }
+        holderTable.confirmDrop(byteCount: byteCount, on: peer)
         let isForgotten = canForget(record, before: oldestOpenIndex)
         if rules.forgetsOldDrops { record.logIndex = appliedIndex }
         drops[peer]?[shard] = isForgotten ? nil : record
@@ -166,10 +166,7 @@ extension PinsetState {
     mutating func removeCopy(_ copy: ShardCopy, of cid: CID) {
         if copy.isGood, let file = shards[cid] { noteRelease(ofFile: file) }
         updateShard(cid) { $0.copies.removeAll { $0.peer == copy.peer } }
-        updatePeer(copy.peer) {
-            $0.copiesByteCount -= copy.fileByteCount
-            $0.copyCount -= 1
-        }
+        holderTable.removeCopy(copy)
         dropFile(of: cid, copy.fileByteCount, on: copy.peer)
     }
 
@@ -203,10 +200,7 @@ extension PinsetState {
         let index = shards[cid]?.copies.partitionPoint { $0.peer < receipt.peer } ?? 0
         shards[cid]?.copies.insert(copy, at: index)
         effects.peers.insert(receipt.peer)
-        updatePeer(receipt.peer) {
-            $0.copiesByteCount += receipt.fileByteCount
-            $0.copyCount += 1
-        }
+        holderTable.addCopy(copy)
     }
 
     /// A holder has proved a copy again, maybe a newer file than the one known.
@@ -226,7 +220,7 @@ extension PinsetState {
         let pending = DropRecord.Pending(generation: lastGeneration, fileByteCount: byteCount)
         drops[peer, default: [:]][cid, default: DropRecord()].add(pending, at: appliedIndex)
         noteDropChange(of: cid, on: peer)
-        updatePeer(peer) { $0.droppingByteCount += byteCount }
+        holderTable.addDrop(byteCount: byteCount, on: peer)
         effects.peers.insert(peer)
     }
 

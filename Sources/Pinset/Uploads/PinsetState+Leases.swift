@@ -159,7 +159,7 @@ extension PinsetState {
     /// A reservation without peers keeps its size and its allocation version.
     private mutating func releaseReservations(of id: UploadID) {
         for var reservation in reservations(of: id) where !reservation.peers.isEmpty {
-            giveBack(reservation)
+            holderTable.release(reservation)
             (reservation.peers, reservation.fragmentNumbers) = ([], [])
             setReservation(id, reservation.decision.shardNumber, reservation)
         }

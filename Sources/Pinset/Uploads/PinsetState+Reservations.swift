@@ -32,9 +32,7 @@ extension PinsetState {
 
     /// Appends a new reservation to its upload.
     mutating func reserve(_ reservation: Reservation) -> Outcome {
-        for peer in reservation.peers {
-            updatePeer(peer) { $0.reservedByteCount += reservation.byteCount }
-        }
+        holderTable.reserve(reservation.byteCount, on: reservation.peers)
         setReservation(reservation.decision.upload, reservation.decision.shardNumber, reservation)
         return .reserved(ReservedShard(reservation))
     }
@@ -67,7 +65,7 @@ extension PinsetState {
             // The shard was placed as replicas while it was small, and now needs fragments.
             return try reallocateShard(id, number: number, excluding: [], byteCount: byteCount)
         }
-        for peer in reservation.peers { updatePeer(peer) { $0.reservedByteCount += growth } }
+        holderTable.reserve(growth, on: reservation.peers)
         reservation.byteCount = byteCount
         setReservation(id, number, reservation)
         return .reserved(ReservedShard(reservation))
@@ -89,10 +87,8 @@ extension PinsetState {
                 policy: upload.options.policy, keeping: keeping, excluding: excluding,
                 atMilliseconds: logTime.millisecondsSinceEpoch, rulesVersion: rulesVersion),
             with: upload.options, replacing: former)
-        giveBack(former)
-        for peer in reservation.peers {
-            updatePeer(peer) { $0.reservedByteCount += reservation.byteCount }
-        }
+        holderTable.release(former)
+        holderTable.reserve(reservation.byteCount, on: reservation.peers)
         setReservation(id, number, reservation)
         return .reserved(ReservedShard(reservation))
     }
@@ -112,12 +108,6 @@ extension PinsetState {
             throw .shardAlreadySealed(id, number: number)
         }
         return reservation
-    }
-
-    mutating func giveBack(_ reservation: Reservation) {
-        for peer in reservation.peers {
-            updatePeer(peer) { $0.reservedByteCount -= reservation.byteCount }
-        }
     }
 
     /// Every holder as placement sees it, by ID.
