@@ -39,7 +39,7 @@ package struct PinsetState: Sendable {
     var roots: [CID: RootRecord] = [:]
     /// Roots that can be brought back, by their uploads: one CID may have been removed several times.
     var removedRoots: [UploadID: RemovedRoot] = [:]
-    var drops: [PeerID: [CID: DropRecord]] = [:]
+    var dropTable = DropTable()
     /// By the upload of the indexed layout.
     var indexes: [UploadID: IndexRecord] = [:]
     /// By their IDs.
@@ -47,8 +47,6 @@ package struct PinsetState: Sendable {
     var owners = OwnerTable()
     var catalog = Catalog()
     var imports = ImportTable()
-    /// Number of the last drop.
-    var lastGeneration = 0
     var requests: RequestMemory
     var recoveries = RecoveryHistory()
     /// The last command that committed or discarded a write to each dataset.
@@ -94,8 +92,8 @@ package struct PinsetState: Sendable {
     ///     before.
     package init(rememberedRequestLimit: Int = 65_536, lastGeneration: Int = 0) {
         precondition(rememberedRequestLimit >= 1, "a retry needs its outcome")
-        self.lastGeneration = lastGeneration
         requests = RequestMemory(limit: rememberedRequestLimit)
+        dropTable.raiseGeneration(to: lastGeneration)
         dirty.header = true
     }
 

@@ -135,10 +135,7 @@ extension PinsetState {
             updateShard(cid) { $0.copies.removeAll { $0.peer == peer } }
             shards.packIfLarge()
         }
-        for cid in (drops[peer] ?? [:]).keys {
-            noteDropChange(of: cid, on: peer)
-        }
-        drops[peer] = nil
+        effects.changes.shards.formUnion(dropTable.forgetAll(of: peer))
         effects.peers.insert(peer)
         holderTable.loseFiles(of: peer)
     }

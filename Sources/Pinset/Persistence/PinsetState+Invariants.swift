@@ -235,16 +235,9 @@ extension PinsetState {
     }
 
     private func dropFindings() -> [String] {
-        var findings: [String] = []
+        var findings = dropTable.findings
         for (peer, records) in drops {
             for (cid, record) in records {
-                let generations = record.pending.map(\.generation)
-                if generations != Set(generations).sorted()
-                    || generations.contains(where: { $0 > record.generation })
-                    || record.generation > lastGeneration
-                {
-                    findings.append("drops of shard \(cid) on \(peer) are out of order")
-                }
                 let copy = shards[cid]?.copy(on: peer)
                 if let copy, copy.generation < record.generation {
                     findings.append("the replica of \(cid) on \(peer) is older than its drop")

@@ -91,7 +91,7 @@ extension PinsetState {
                 holderTable.release(reservation)
             }
             let files = layer.files(ofShard: number).map { found($0, of: shard) } ?? FoundShard()
-            lastGeneration = files.receipts.map(\.generation).reduce(lastGeneration) { max($0, $1) }
+            for receipt in files.receipts { dropTable.raiseGeneration(to: receipt.generation) }
             try install(shard, found: files, in: layer.id, number: number)
         }
         guard shardCIDs(ofUpload: layer.id) == layer.shards.map(\.cid) else {

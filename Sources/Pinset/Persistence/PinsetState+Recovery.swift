@@ -30,12 +30,12 @@ extension PinsetState {
     /// - Returns: The uploads of clients among them.
     package mutating func forgetOpenUploads() -> [UploadRecord] {
         let (open, forgotten) = (allOpenUploads, openUploads.union(detached))
-        let (earlierDrops, earlierMembers) = (drops, allRecords)
+        let (earlierDrops, earlierMembers) = (dropTable, allRecords)
         releaseBudget = .max
         for upload in open { discardUpload(upload.id, reason: "") }
         _ = releaseShards()
         regroup()
-        drops = earlierDrops
+        dropTable.revert(to: earlierDrops)
         for (member, earlier) in zip(allRecords, earlierMembers) {
             let byteCount = member.droppingByteCount - earlier.droppingByteCount
             holderTable.confirmDrop(byteCount: byteCount, on: member.peer)

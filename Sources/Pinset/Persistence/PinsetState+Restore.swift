@@ -30,9 +30,7 @@ extension PinsetState {
             case .root:
                 let root = try RowKey.decodeCID(row.key)
                 roots[root] = try RootRecord(root, rowValue: value)
-            case .drop:
-                let key = try RowKey.decodeDrop(row.key)
-                drops[key.peer, default: [:]][key.shard] = try DropRecord(rowValue: value)
+            case .drop: try dropTable.restore(key: row.key, value)
             case .removedRoot:
                 let upload = try RowKey.decodeUpload(row.key)
                 removedRoots[upload] = try RemovedRoot(upload, rowValue: value)
@@ -96,7 +94,7 @@ extension PinsetState {
                 what: "placement rules", found: UInt64(placementRules),
                 newest: UInt64(AllocationRules.newest))
         }
-        lastGeneration = try fields.takeCount("generation")
+        dropTable.raiseGeneration(to: try fields.takeCount("generation"))
         let limit = try fields.takeCount("requestLimit")
         guard limit >= 1, requestEntries.count <= limit else {
             throw .badValue(what: "header row.requestLimit")

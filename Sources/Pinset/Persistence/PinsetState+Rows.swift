@@ -23,6 +23,7 @@ extension PinsetState {
         dirty = DirtyRows()
         holderTable.forgetChanges()
         uploadTable.forgetChanges()
+        dropTable.forgetChanges()
         savedHolderCount = shards.holders.ids.count
         (catalog.dirtyClaims, catalog.dirtyDatasets, owners.dirty) = ([], [], [])
         catalog.dirtyDrafts = []
@@ -75,10 +76,7 @@ extension PinsetState {
             rows.visit(Array(rootIndex.all), changed: dirty.roots, RowKey.cid) {
                 roots[$0]?.rowValue
             }
-        case .drop:
-            rows.visit(allDropKeys, changed: dirty.drops, RowKey.drop) {
-                drops[$0.peer]?[$0.shard]?.rowValue
-            }
+        case .drop: dropTable.visit(rows)
         case .request:
             rows.visit(requests.entries.map(\.logIndex), changed: dirty.requests, RowKey.request) {
                 requests.entry(at: $0)?.rowValue
@@ -133,12 +131,6 @@ extension PinsetState {
     private var allShardUses: [ShardUse] {
         manifests.keys.sorted().flatMap { id in
             (manifests[id]?.entries ?? []).indices.map { ShardUse(upload: id, number: $0) }
-        }
-    }
-
-    private var allDropKeys: [DropKey] {
-        drops.keys.sorted().flatMap { peer in
-            (drops[peer] ?? [:]).keys.sorted().map { DropKey(peer: peer, shard: $0) }
         }
     }
 

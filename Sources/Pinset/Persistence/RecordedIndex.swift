@@ -45,9 +45,7 @@ extension PinsetState {
         options.purpose = .index
         insertUpload(id, options)
         for (file, copies) in zip(index.files, found) {
-            lastGeneration = copies.receipts.map(\.generation).reduce(lastGeneration) {
-                max($0, $1)
-            }
+            for receipt in copies.receipts { dropTable.raiseGeneration(to: receipt.generation) }
             try install(file, found: copies, in: id)
         }
         let descriptor = index.isUnchecked ? IndexRecord.uncheckedDescriptor : []

@@ -79,7 +79,6 @@ struct DirtyRows: Sendable {
     var shards: [CID] = []
     var roots: [CID] = []
     var removedRoots: [UploadID] = []
-    var drops: [DropKey] = []
     var requests: [LogIndex] = []
     var tokens: [[UInt8]] = []
     var detached: [UploadID] = []

@@ -77,7 +77,7 @@ extension PinsetState {
             let receipt = Receipt(
                 peer: holder, storageID: record.storageID, generation: file.generation,
                 fileByteCount: shard.description.fileByteCount)
-            lastGeneration = max(lastGeneration, file.generation)
+            dropTable.raiseGeneration(to: file.generation)
             _ = accept([receipt], of: file.cid, keeping: [receipt], decision: shard.decision)
         }
     }

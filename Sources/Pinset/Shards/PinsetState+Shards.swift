@@ -83,16 +83,15 @@ extension PinsetState {
         _ peer: PeerID, shard: CID, generation: Int
     ) throws(Refusal) -> Outcome {
         try checkMember(peer)
-        guard var record = drops[peer]?[shard] else { return .done }
-        let confirmed = record.pending.filter { $0.generation <= generation }
-        guard !confirmed.isEmpty else { return .done }
-        record.pending.removeAll { $0.generation <= generation }
-        let byteCount = confirmed.reduce(0) { $0 + $1.fileByteCount }
+        let key = DropKey(peer: peer, shard: shard)
+        // The record's age before this command decides whether it is forgotten.
+        guard let isOld = drops[peer]?[shard].map({ isOutdated($0, before: oldestOpenIndex) }),
+            let byteCount = dropTable.confirm(
+                key, through: generation, at: rules.forgetsOldDrops ? appliedIndex : nil)
+        else { return .done }
         holderTable.confirmDrop(byteCount: byteCount, on: peer)
-        let isForgotten = canForget(record, before: oldestOpenIndex)
-        if rules.forgetsOldDrops { record.logIndex = appliedIndex }
-        drops[peer]?[shard] = isForgotten ? nil : record
-        noteDropChange(of: shard, on: peer)
+        if isOld, drops[peer]?[shard]?.pending.isEmpty == true { dropTable.forget(key) }
+        effects.changes.shards.insert(shard)
         return .done
     }
 
@@ -102,8 +101,7 @@ extension PinsetState {
         _ peer: PeerID, shard cid: CID, generation: Int
     ) throws(Refusal) -> Outcome {
         guard let index = try copyIndex(peer, cid, generation, isGood: true) else { return .done }
-        lastGeneration += 1
-        shards[cid]?.copies[index].replacementGeneration = lastGeneration
+        shards[cid]?.copies[index].replacementGeneration = dropTable.nextGeneration()
         return changed(cid, on: peer)
     }
 
@@ -216,17 +214,10 @@ extension PinsetState {
 
     /// Tells a peer to delete a file. Its space is not free until the peer confirms.
     private mutating func dropFile(of cid: CID, _ byteCount: Int, on peer: PeerID) {
-        lastGeneration += 1
-        let pending = DropRecord.Pending(generation: lastGeneration, fileByteCount: byteCount)
-        drops[peer, default: [:]][cid, default: DropRecord()].add(pending, at: appliedIndex)
-        noteDropChange(of: cid, on: peer)
+        dropTable.add(DropKey(peer: peer, shard: cid), fileByteCount: byteCount, at: appliedIndex)
+        effects.changes.shards.insert(cid)
         holderTable.addDrop(byteCount: byteCount, on: peer)
         effects.peers.insert(peer)
-    }
-
-    mutating func noteDropChange(of cid: CID, on peer: PeerID) {
-        dirty.drops.append(DropKey(peer: peer, shard: cid))
-        effects.changes.shards.insert(cid)
     }
 
     // MARK: - Memory of drops
@@ -238,7 +229,10 @@ extension PinsetState {
     /// released their claims on the file, so such a receipt is then in a command that was proposed
     /// earlier. From cluster version 4 on, the drop is forgotten once that command is too old.
     private func canForget(_ record: DropRecord, before oldestOpen: LogIndex?) -> Bool {
-        guard record.pending.isEmpty else { return false }
+        record.pending.isEmpty && isOutdated(record, before: oldestOpen)
+    }
+
+    private func isOutdated(_ record: DropRecord, before oldestOpen: LogIndex?) -> Bool {
         if rules.forgetsOldDrops, record.logIndex < requests.forgottenThrough { return true }
         return oldestOpen.map { record.logIndex < $0 } ?? true
     }
@@ -258,10 +252,7 @@ extension PinsetState {
         let oldestOpen = oldestOpenIndex
         for peer in sortedPeers {
             let forgettable = (drops[peer] ?? [:]).filter { canForget($1, before: oldestOpen) }
-            for cid in forgettable.keys {
-                drops[peer]?[cid] = nil
-                dirty.drops.append(DropKey(peer: peer, shard: cid))
-            }
+            for cid in forgettable.keys { dropTable.forget(DropKey(peer: peer, shard: cid)) }
         }
     }
 
