@@ -36,9 +36,7 @@ package struct PinsetState: Sendable {
     /// Shards of open uploads and of roots; an ended upload's go to its root or away.
     var manifests: [UploadID: Manifest] = [:]
     var shards = ShardTable()
-    var roots: [CID: RootRecord] = [:]
-    /// Roots that can be brought back, by their uploads: one CID may have been removed several times.
-    var removedRoots: [UploadID: RemovedRoot] = [:]
+    var rootTable = RootTable()
     var dropTable = DropTable()
     /// By the upload of the indexed layout.
     var indexes: [UploadID: IndexRecord] = [:]
@@ -54,11 +52,6 @@ package struct PinsetState: Sendable {
 
     // Derived from the rest, never saved.
 
-    var rootIndex = RootIndex()
-    /// Roots of each cluster DAG, ascending.
-    var rootsOfClusterDAG: [CID: [CID]] = [:]
-    /// Leaf nodes, in order, of the cluster DAGs that have two levels.
-    var clusterDAGLeaves: [CID: [CID]] = [:]
     var stacks: [UploadID: LayerStack] = [:]
     var placements = PlacementIndex()
     /// Of the holders that are not draining.

@@ -184,10 +184,7 @@ extension PinsetState {
     }
 
     private func rootFindings() -> [String] {
-        var findings: [String] = []
-        if roots.keys.sorted() != Array(rootIndex.all) {
-            findings.append("sorted roots differ from roots")
-        }
+        var findings = rootTable.findings
         for root in roots.values {
             guard self.root(ofLayout: root.upload) == root.root else {
                 findings.append("root \(root.root) has no shards")
@@ -200,9 +197,6 @@ extension PinsetState {
             if (try? ListNode.root(of: cids)) != root.clusterDAG {  // too many links: not equal
                 findings.append(
                     "root \(root.root) has a cluster DAG that does not match its shards")
-            }
-            if rootsOfClusterDAG[root.clusterDAG]?.contains(root.root) != true {
-                findings.append("root \(root.root) is not found by its cluster DAG")
             }
         }
         return findings.sorted()

@@ -27,13 +27,9 @@ extension PinsetState {
                 entries[use.upload, default: []].append((use.number, entry))
             case .shard: try shardRows.addShard(key: row.key, value)
             case .holder: try shardRows.addHolder(key: row.key, value)
-            case .root:
-                let root = try RowKey.decodeCID(row.key)
-                roots[root] = try RootRecord(root, rowValue: value)
+            case .root: try rootTable.restorePinned(key: row.key, value)
             case .drop: try dropTable.restore(key: row.key, value)
-            case .removedRoot:
-                let upload = try RowKey.decodeUpload(row.key)
-                removedRoots[upload] = try RemovedRoot(upload, rowValue: value)
+            case .removedRoot: try rootTable.restoreRemoved(key: row.key, value)
             case .token:
                 let digest = try TokenRecord.checked(digest: row.key)
                 let token = try TokenRecord(digest: digest, rowValue: value)
@@ -203,8 +199,7 @@ extension PinsetState {
             }
         }
         try restoreStacks()
-        for root in roots.values { addToIndexes(root) }
-        for removed in removedRoots.values { rootIndex.insert(removed) }
+        for root in roots.values { refreshDerived(ofPinned: root) }
         assignGroups(to: shards.numbers)
         let reservedOn = manifests.values.flatMap(\.reservations).flatMap(\.peers)
         let holders = placements.groups { _ in true }.flatMap(\.placement.holders)

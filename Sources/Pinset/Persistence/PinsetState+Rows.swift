@@ -23,6 +23,7 @@ extension PinsetState {
         dirty = DirtyRows()
         holderTable.forgetChanges()
         uploadTable.forgetChanges()
+        rootTable.forgetChanges()
         dropTable.forgetChanges()
         savedHolderCount = shards.holders.ids.count
         (catalog.dirtyClaims, catalog.dirtyDatasets, owners.dirty) = ([], [], [])
@@ -72,19 +73,13 @@ extension PinsetState {
             rows.visit(allShardUses, changed: dirty.entries, RowKey.entry) { entry($0)?.rowValue }
         case .shard:
             rows.visit(allShardRows.sorted(), changed: changedShardRows, RowKey.cid, shardRow)
-        case .root:
-            rows.visit(Array(rootIndex.all), changed: dirty.roots, RowKey.cid) {
-                roots[$0]?.rowValue
-            }
+        case .root: rootTable.visitPinned(rows)
         case .drop: dropTable.visit(rows)
         case .request:
             rows.visit(requests.entries.map(\.logIndex), changed: dirty.requests, RowKey.request) {
                 requests.entry(at: $0)?.rowValue
             }
-        case .removedRoot:
-            rows.visit(Array(removedRoots.keys), changed: dirty.removedRoots, RowKey.upload) {
-                removedRoots[$0]?.rowValue
-            }
+        case .removedRoot: rootTable.visitRemoved(rows)
         case .token:
             rows.visit(tokens.values.map(\.digest), changed: dirty.tokens, \.self) {
                 token(digest: $0)?.rowValue

@@ -77,8 +77,6 @@ struct DirtyRows: Sendable {
     var header = false
     var entries: [ShardUse] = []
     var shards: [CID] = []
-    var roots: [CID] = []
-    var removedRoots: [UploadID] = []
     var requests: [LogIndex] = []
     var tokens: [[UInt8]] = []
     var detached: [UploadID] = []

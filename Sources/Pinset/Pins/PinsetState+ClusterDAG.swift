@@ -19,9 +19,10 @@ extension PinsetState {
             clusterDAGLeaves[dag] == nil
         else { return }
         let stack = stacks[root.upload]
-        clusterDAGLeaves[dag] = clusterLeaves(
+        let leaves = clusterLeaves(
             of: layers(of: root.upload), skipping: stack?.repeated ?? [:],
             after: stack?.fullLeaves ?? [])
+        rootTable.setLeaves(leaves, ofClusterDAG: dag)
     }
 
     private func links(ofLeaf number: Int, in dag: CID) -> [CID] {

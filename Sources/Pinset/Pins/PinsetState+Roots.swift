@@ -42,33 +42,28 @@ extension PinsetState {
     /// Saves a new or changed pin.
     mutating func setPin(_ pin: RootRecord) {
         _ = take(pin.root)
-        roots[pin.root] = pin
-        dirty.roots.append(pin.root)
+        rootTable.pin(pin)
         attachLayouts(of: pin, isPinned: true)
-        addToIndexes(pin)
+        refreshDerived(ofPinned: pin)
     }
 
     /// Makes a root invisible.
     mutating func take(_ cid: CID) -> RootRecord? {
-        guard let root = roots.removeValue(forKey: cid) else { return nil }
-        dirty.roots.append(cid)
+        guard let root = rootTable.take(cid) else { return nil }
         effects.changes.add(root)
-        removeFromIndexes(root)
+        updateOverheads(ofRoot: cid)
+        for upload in root.uploads { updateIndexNeed(of: upload, root: nil) }
         return root
     }
 
     mutating func insertRemoved(_ removed: RemovedRoot) {
-        removedRoots[removed.record.upload] = removed
-        dirty.removedRoots.append(removed.record.upload)
-        rootIndex.insert(removed)
+        rootTable.insertRemoved(removed)
         attachLayouts(of: removed.record, isPinned: false)
     }
 
     mutating func takeRemoved(_ upload: UploadID) -> RemovedRoot? {
-        guard let removed = removedRoots.removeValue(forKey: upload) else { return nil }
-        dirty.removedRoots.append(upload)
+        guard let removed = rootTable.takeRemoved(upload) else { return nil }
         effects.changes.add(removed.record)
-        rootIndex.remove(removed)
         return removed
     }
 
@@ -83,21 +78,10 @@ extension PinsetState {
         return removed
     }
 
-    mutating func addToIndexes(_ root: RootRecord) {
-        rootIndex.insert(root)
-        let others = rootsOfClusterDAG[root.clusterDAG] ?? []
-        rootsOfClusterDAG[root.clusterDAG] = (others + [root.root]).sorted()
+    /// Derives what depends on both a root and its attached layouts.
+    mutating func refreshDerived(ofPinned root: RootRecord) {
         indexLeaves(ofClusterDAG: root.clusterDAG)
         updateOverheads(ofRoot: root.root)
         for upload in root.uploads { updateIndexNeed(of: upload, root: root.root) }
-    }
-
-    private mutating func removeFromIndexes(_ root: RootRecord) {
-        rootIndex.remove(root)
-        updateOverheads(ofRoot: root.root)
-        for upload in root.uploads { updateIndexNeed(of: upload, root: nil) }
-        let others = (rootsOfClusterDAG[root.clusterDAG] ?? []).filter { $0 != root.root }
-        rootsOfClusterDAG[root.clusterDAG] = others.isEmpty ? nil : others
-        if others.isEmpty { clusterDAGLeaves[root.clusterDAG] = nil }
     }
 }
