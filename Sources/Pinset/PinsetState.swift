@@ -40,9 +40,7 @@ package struct PinsetState: Sendable {
     var dropTable = DropTable()
     /// By the upload of the indexed layout.
     var indexes: [UploadID: IndexRecord] = [:]
-    /// By their IDs.
-    var tokens: [String: TokenRecord] = [:]
-    var owners = OwnerTable()
+    var accessTable = AccessTable()
     var catalog = Catalog()
     var imports = ImportTable()
     var requests: RequestMemory

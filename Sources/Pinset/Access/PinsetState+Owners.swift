@@ -18,22 +18,6 @@ package struct OwnerRecord: Equatable, Sendable {
     var hasLostTokens = false
 }
 
-/// The table of owners with its indexes.
-struct OwnerTable: Sendable {
-    private(set) var records: [String: OwnerRecord] = [:]
-    private(set) var byName: [String: String] = [:]
-    private(set) var byToken: [String: String] = [:]
-    var dirty: Set<String> = []
-
-    /// Owners are never renamed or deleted. A token that leaves one must be added to another.
-    mutating func save(_ owner: OwnerRecord) {
-        records[owner.id] = owner
-        dirty.insert(owner.id)
-        if !owner.name.isEmpty { byName[owner.name] = owner.id }
-        for token in owner.tokens { byToken[token] = owner.id }
-    }
-}
-
 extension PinsetState {
     package func ownerName(_ id: String?) -> String? {
         id.flatMap { owner($0) }.flatMap { $0.name.isEmpty ? nil : $0.name }
@@ -90,7 +74,7 @@ extension PinsetState {
     mutating func rotateToken(
         _ id: String, successor given: TokenRecord, until end: LogTime
     ) throws(Refusal) {
-        guard let old = tokens[id], old.removedAt == nil else {
+        guard var old = tokens[id], old.removedAt == nil else {
             throw .catalog(.unknownToken(String(id.unicodeScalars.prefix(64))))
         }
         var successor = given
@@ -101,8 +85,8 @@ extension PinsetState {
             ?? OwnerRecord(id: id, name: "", tokens: [id], quotaByteCount: old.quotaByteCount)
         _ = try addToken(successor)
         add(token: successor.id, to: record)
-        tokens[id]?.end = min(old.end ?? end, end)
-        dirty.tokens.append(old.digest)
+        old.end = min(old.end ?? end, end)
+        accessTable.save(old)
     }
 
     mutating func registerOwner(named name: String, token: String) throws(Refusal) {
@@ -117,7 +101,7 @@ extension PinsetState {
         if let id = owners.byToken[token], var previous = owner(id) {
             // What the token stored for its previous owner stays with that owner.
             previous.tokens.removeAll { $0 == token }
-            owners.save(previous)
+            accessTable.save(previous)
         } else if record.id != token {
             transferEverything(of: token, to: record.id)
         }
@@ -132,8 +116,7 @@ extension PinsetState {
     mutating func add(token: String, to owner: OwnerRecord) {
         var record = owner
         record.tokens = Set(record.tokens + [token]).sorted()
-        owners.save(record)
-        tokens[token]?.owner = record.id
+        accessTable.save(record)
     }
 
     /// Gives open uploads to the owner that their token has joined.

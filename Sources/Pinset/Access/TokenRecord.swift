@@ -113,16 +113,11 @@ extension PinsetState {
                 throw .badArgument(
                     "there are \(tokens.count) tokens, and no more fit; take some back")
             }
-            tokens[former.id] = nil
-            dirty.tokens.append(former.digest)
+            accessTable.delete(former)
         }
-        var added = token
-        added.owner = token.id
         // The new token must not count among the owner's valid ones yet.
-        if rules.hasClaims { assignOwner(of: added) }
-        added.owner = ownerID(ofToken: token.id)
-        tokens[token.id] = added
-        dirty.tokens.append(token.digest)
+        if rules.hasClaims { assignOwner(of: token) }
+        accessTable.save(token)
         return .done
     }
 
@@ -135,21 +130,17 @@ extension PinsetState {
     }
 
     mutating func removeToken(digest: [UInt8]) throws(Refusal) -> Outcome {
-        guard let token = token(digest: digest), token.removedAt == nil else {
+        guard var token = token(digest: digest), token.removedAt == nil else {
             throw .badArgument("there is no such token")
         }
-        tokens[token.id]?.removedAt = logTime
-        dirty.tokens.append(digest)
+        token.removedAt = logTime
+        accessTable.save(token)
         return .done
     }
 
     /// Those that were not taken back, by their names.
     package var allTokens: [TokenRecord] {
         tokens.values.filter { $0.removedAt == nil }.sorted { ($0.name, $0.id) < ($1.name, $1.id) }
-    }
-
-    package func token(digest: [UInt8]) -> TokenRecord? {
-        tokens[TokenRecord.id(ofDigest: digest)].flatMap { $0.digest == digest ? $0 : nil }
     }
 
     package func token(id: String) -> TokenRecord? { tokens[id] }

@@ -17,7 +17,7 @@ extension PinsetState {
     mutating func beginAudit(of command: Command) -> AuditBaseline {
         if rules.isAudited { catalog.baseline = CatalogBaseline() }
         return AuditBaseline(
-            tokens: tokens, dirtyTokenCount: dirty.tokens.count, imports: imports.jobs,
+            tokens: tokens, dirtyTokenCount: changedTokens.count, imports: imports.jobs,
             modes: modes,
             clusterVersion: clusterVersion, peers: command.concernsMembers ? peers : nil)
     }

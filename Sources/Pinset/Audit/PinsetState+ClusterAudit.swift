@@ -17,7 +17,7 @@ extension PinsetState {
                 AuditedChange(
                     action: "cluster.set", details: [name: .text("\(modes.contains(mode))")]))
         }
-        for digest in dirty.tokens.dropFirst(baseline.dirtyTokenCount) {
+        for digest in changedTokens.dropFirst(baseline.dirtyTokenCount) {
             guard let token = token(digest: digest) else { continue }
             changes += tokenChange(from: baseline.tokens[token.id], to: token).map { [$0] } ?? []
         }

@@ -134,7 +134,7 @@ extension PinsetState {
     /// - Returns: The other claims that have lost a tag.
     private mutating func merge(_ saved: SavedCatalog) throws(Refusal) -> [Claim] {
         let lastID = catalog.lastID
-        for owner in saved.owners where self.owner(owner.id) == nil { owners.save(owner) }
+        for owner in saved.owners where self.owner(owner.id) == nil { accessTable.save(owner) }
         for var dataset in saved.datasets {
             if let known = self.dataset(dataset.id), known.createdAt == dataset.createdAt {
                 (dataset.name, dataset.owner) = (known.name, known.owner)

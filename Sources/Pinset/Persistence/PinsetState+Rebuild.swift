@@ -12,8 +12,7 @@ extension PinsetState {
         self.init(lastGeneration: max(lastGeneration, backup?.lastGeneration ?? 0))
         appliedIndex = max(index, backup?.appliedIndex ?? index)
         clusterVersion = max(version, backup?.clusterVersion ?? version)
-        tokens = backup?.tokens ?? [:]
-        owners = backup?.owners ?? OwnerTable()
+        accessTable = backup?.accessTable ?? AccessTable()
         modes = backup?.modes ?? []
     }
 
@@ -26,8 +25,7 @@ extension PinsetState {
         _ records: [RootRecord], with saved: SavedCatalog, drafts: [Draft] = [],
         layerRoots: [UploadID: CID] = [:]
     ) throws(Refusal) {
-        for owner in saved.owners { owners.save(owner) }
-        for (token, owner) in owners.byToken { tokens[token]?.owner = owner }
+        for owner in saved.owners { accessTable.save(owner) }
         for dataset in saved.datasets { catalog.save(dataset) }
         for claim in saved.claims {
             catalog.save(claim)
@@ -58,7 +56,7 @@ extension PinsetState {
     /// Gives a rebuilt state the tokens of the state that it replaces.
     package mutating func keepTokens(of previous: PinsetState) {
         for token in previous.allTokens {
-            tokens[token.id] = token
+            accessTable.save(token)
             guard let saved = previous.owner(token.owner) else { continue }
             var record = owner(saved.id) ?? owner(named: saved.name) ?? saved
             (record.quotaByteCount, record.quotaPosition) = (
@@ -72,7 +70,8 @@ extension PinsetState {
     package var ownersAtVersion3: [OwnerRecord] {
         guard !rules.hasClaims else { return allOwners }
         var migrated = PinsetState()
-        (migrated.tokens, migrated.logTime) = (tokens, logTime)
+        migrated.logTime = logTime
+        for token in tokens.values { migrated.accessTable.save(token) }
         migrated.migrateToVersion3()
         return migrated.allOwners
     }

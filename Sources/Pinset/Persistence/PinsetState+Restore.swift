@@ -30,12 +30,7 @@ extension PinsetState {
             case .root: try rootTable.restorePinned(key: row.key, value)
             case .drop: try dropTable.restore(key: row.key, value)
             case .removedRoot: try rootTable.restoreRemoved(key: row.key, value)
-            case .token:
-                let digest = try TokenRecord.checked(digest: row.key)
-                let token = try TokenRecord(digest: digest, rowValue: value)
-                guard tokens.updateValue(token, forKey: token.id) == nil else {
-                    throw .badValue(what: "token row: two with one ID")
-                }
+            case .token: try accessTable.restoreToken(key: row.key, value)
             case .detached:
                 let id = try RowKey.decodeUpload(row.key)
                 manifests[id] = try Manifest(rowValue: value)
@@ -44,7 +39,7 @@ extension PinsetState {
                 indexes[try RowKey.decodeUpload(row.key)] = try IndexRecord(rowValue: value)
             case .claim: catalog.save(try Claim(wire: value))
             case .dataset: catalog.save(try Dataset(wire: value))
-            case .owner: owners.save(try OwnerRecord(wire: value))
+            case .owner: accessTable.save(try OwnerRecord(wire: value))
             case .draft: catalog.save(try Draft(wire: value))
             case .importJob:
                 let job = try ImportJob(wire: value)
@@ -187,7 +182,6 @@ extension PinsetState {
     /// - Throws: When a row refers to one that is not there.
     private mutating func restoreDerived() throws(WireError) {
         updateSites()
-        for (token, owner) in owners.byToken { tokens[token]?.owner = owner }
         for id in manifests.keys.sorted() {
             for (number, entry) in (manifests[id]?.entries ?? []).enumerated() {
                 guard case .sealed(let cid) = entry else { continue }

@@ -26,7 +26,8 @@ extension PinsetState {
         rootTable.forgetChanges()
         dropTable.forgetChanges()
         savedHolderCount = shards.holders.ids.count
-        (catalog.dirtyClaims, catalog.dirtyDatasets, owners.dirty) = ([], [], [])
+        accessTable.forgetChanges()
+        (catalog.dirtyClaims, catalog.dirtyDatasets) = ([], [])
         catalog.dirtyDrafts = []
         imports.dirty = []
     }
@@ -80,10 +81,7 @@ extension PinsetState {
                 requests.entry(at: $0)?.rowValue
             }
         case .removedRoot: rootTable.visitRemoved(rows)
-        case .token:
-            rows.visit(tokens.values.map(\.digest), changed: dirty.tokens, \.self) {
-                token(digest: $0)?.rowValue
-            }
+        case .token: accessTable.visitTokens(rows)
         case .detached:
             rows.visit(detached.sorted(), changed: dirty.detached, RowKey.upload) {
                 manifests[$0]?.rowValue
@@ -101,10 +99,7 @@ extension PinsetState {
             rows.visit(Array(catalog.datasets.keys), changed: changed, RowKey.dataset) {
                 catalog.datasets[$0]?.wire
             }
-        case .owner:
-            rows.visit(Array(owners.records.keys), changed: owners.dirty, RowKey.text) {
-                owners.records[$0]?.wire
-            }
+        case .owner: accessTable.visitOwners(rows)
         case .draft:
             rows.visit(allDrafts.map(\.id), changed: catalog.dirtyDrafts, RowKey.draft) {
                 draft($0)?.wire

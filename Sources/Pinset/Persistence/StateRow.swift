@@ -78,7 +78,6 @@ struct DirtyRows: Sendable {
     var entries: [ShardUse] = []
     var shards: [CID] = []
     var requests: [LogIndex] = []
-    var tokens: [[UInt8]] = []
     var detached: [UploadID] = []
     var indexes: [UploadID] = []
     var recoveries = false

@@ -70,7 +70,7 @@ extension PinsetState {
     package mutating func resumeQuotas(of limited: [OwnerRecord]) {
         for var record in allOwners {
             (record.quotaByteCount, record.quotaPosition) = (nil, nil)
-            owners.save(record)
+            accessTable.save(record)
         }
         for saved in limited { resumeQuota(of: saved) }
     }
@@ -84,8 +84,7 @@ extension PinsetState {
         record.tokens = record.tokens.filter { [nil, record.id].contains(owners.byToken[$0]) }
         (record.quotaByteCount, record.quotaPosition) = (saved.quotaByteCount, saved.quotaPosition)
         record.hasLostTokens = saved.tokens.contains { tokens[$0] == nil }
-        owners.save(record)
-        for token in record.tokens { tokens[token]?.owner = record.id }
+        accessTable.save(record)
     }
 
     /// Call it before a draft is replaced.
