@@ -33,13 +33,10 @@ package struct PinsetState: Sendable {
 
     var holderTable = HolderTable()
     var uploadTable = UploadTable()
-    /// Shards of open uploads and of roots; an ended upload's go to its root or away.
-    var manifests: [UploadID: Manifest] = [:]
+    var layerTable = LayerTable()
     var shards = ShardTable()
     var rootTable = RootTable()
     var dropTable = DropTable()
-    /// By the upload of the indexed layout.
-    var indexes: [UploadID: IndexRecord] = [:]
     var accessTable = AccessTable()
     var catalog = Catalog()
     var imports = ImportTable()
@@ -50,15 +47,12 @@ package struct PinsetState: Sendable {
 
     // Derived from the rest, never saved.
 
-    var stacks: [UploadID: LayerStack] = [:]
     var placements = PlacementIndex()
     /// Of the holders that are not draining.
     package internal(set) var spread = Spread(countsPeers: false, ranking: .crowding)
     var pinOverheads = PinOverheads()
     /// Layouts of pinned roots that need an index and have none.
     var unindexedLayouts = SortedSet<UploadID>()
-    /// Manifests that are kept as a layer or are being released.
-    var detached: Set<UploadID> = []
 
     /// What the last command has caused. The owner saves them with `drainChanges`.
     package internal(set) var auditEntries: [AuditEntry] = []

@@ -94,7 +94,7 @@ extension PinsetState {
         if let stack { setStack(stack.value, for: stack.id) }
         for item in ordered { end(item.upload, phase(item)) }
         for item in ordered where item.upload != flat {
-            manifests[item.upload]?.indexRoot = item.root
+            layerTable.setIndexRoot(item.root, of: item.upload)
             _ = releaseManifest(item.upload)
         }
     }

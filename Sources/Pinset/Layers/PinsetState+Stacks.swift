@@ -39,7 +39,7 @@ extension PinsetState {
         for (layer, previous) in zip(affected, before) {
             if manifests[layer]?.owner == .base, manifests[layer]?.stacks.isEmpty == true {
                 // An open upload may hold the layer, and expects it to keep its redundancy.
-                manifests[layer]?.policy = .combining(previous.policies)
+                layerTable.setPolicy(.combining(previous.policies), of: layer)
                 let released = releaseManifest(layer)
                 deleted.shardCount += released.shardCount
                 deleted.byteCount += released.byteCount
@@ -55,14 +55,7 @@ extension PinsetState {
 
     /// Records which layers a stack lists, without updating their shards.
     mutating func link(_ stack: LayerStack?, as id: UploadID) {
-        // Before the old stack is removed, because it may have the same layers.
-        let new = stack.map(describingShards)
-        if let old = stacks.removeValue(forKey: id) {
-            for layer in old.layers { manifests[layer]?.stacks.remove(id, old.terms) }
-        }
-        guard let new else { return }
-        for layer in new.layers { manifests[layer]?.stacks.insert(id, new.terms) }
-        stacks[id] = new
+        layerTable.link(stack.map(describingShards), as: id)
     }
 
     /// Must follow every change to a layer's users or index.

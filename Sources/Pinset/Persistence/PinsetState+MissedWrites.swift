@@ -106,7 +106,7 @@ extension PinsetState {
             layer.id,
             isContent ? .committed(root: layer.root, at: logTime) : .completed(at: logTime))
         guard manifests[layer.id]?.root == nil else { return }
-        manifests[layer.id]?.indexRoot = layer.root
+        layerTable.setIndexRoot(layer.root, of: layer.id)
         _ = releaseManifest(layer.id)
     }
 

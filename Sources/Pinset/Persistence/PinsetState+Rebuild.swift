@@ -47,7 +47,7 @@ extension PinsetState {
         for draft in drafts { save(draft) }
         updateAttributeStacks()
         for (id, root) in layers {
-            manifests[id]?.indexRoot = root
+            layerTable.setIndexRoot(root, of: id)
             _ = releaseManifest(id)
         }
         regroup()

@@ -31,12 +31,8 @@ extension PinsetState {
             case .drop: try dropTable.restore(key: row.key, value)
             case .removedRoot: try rootTable.restoreRemoved(key: row.key, value)
             case .token: try accessTable.restoreToken(key: row.key, value)
-            case .detached:
-                let id = try RowKey.decodeUpload(row.key)
-                manifests[id] = try Manifest(rowValue: value)
-                detached.insert(id)
-            case .index:
-                indexes[try RowKey.decodeUpload(row.key)] = try IndexRecord(rowValue: value)
+            case .detached: try layerTable.restoreDetached(key: row.key, value)
+            case .index: try layerTable.restoreIndex(key: row.key, value)
             case .claim: catalog.save(try Claim(wire: value))
             case .dataset: catalog.save(try Dataset(wire: value))
             case .owner: accessTable.save(try OwnerRecord(wire: value))
@@ -53,9 +49,14 @@ extension PinsetState {
         guard let header else { throw .badValue(what: "state without a header row") }
         try restoreHeader(header, requestEntries)
         uploadTable.finishRestoring()
-        try restoreManifests(entries)
-        entries = [:]
+        try restoreManifests()
         shards = try shardRows.finish(expectingPackedRows: rules.hasPackedRows)
+        for id in entries.keys.sorted() {
+            try layerTable.restoreEntries(entries.removeValue(forKey: id) ?? [], of: id) {
+                cid, use in
+                shards.updateUses(of: cid) { $0.append(use) }
+            }
+        }
         try restoreDerived()
         forgetChanges()
     }
@@ -99,9 +100,7 @@ extension PinsetState {
         try fields.finish()
     }
 
-    private mutating func restoreManifests(
-        _ entries: [UploadID: [NumberedEntry]]
-    ) throws(WireError) {
+    private mutating func restoreManifests() throws(WireError) {
         for upload in uploads.values where upload.isOpen {
             try restore(Manifest(opening: upload), of: upload.id)
         }
@@ -116,18 +115,6 @@ extension PinsetState {
             try restore(
                 Manifest(policy: policy, owner: .layout(layout), isIndex: true), of: index.upload)
         }
-        for (id, numbered) in entries {
-            guard manifests[id] != nil else {
-                throw .badValue(what: "upload shard row without an upload")
-            }
-            manifests[id]?.reserveCapacity(numbered.count)
-            for (number, saved) in numbered.sorted(by: { $0.number < $1.number }).enumerated() {
-                guard saved.number == number else {
-                    throw .missingField(what: "upload \(id)", field: "shard \(number)")
-                }
-                manifests[id]?.set(saved.entry, at: number)
-            }
-        }
     }
 
     private mutating func restoreLayouts(of root: RootRecord, isPinned: Bool) throws(WireError) {
@@ -140,9 +127,10 @@ extension PinsetState {
     }
 
     private mutating func restore(_ manifest: Manifest, of id: UploadID) throws(WireError) {
-        guard manifests.updateValue(manifest, forKey: id) == nil else {
+        guard manifests[id] == nil else {
             throw .badValue(what: "root row: an upload with two roots")
         }
+        layerTable.create(manifest, as: id)
     }
 
     private mutating func restoreStacks() throws(WireError) {
@@ -157,7 +145,7 @@ extension PinsetState {
         catalog.changedAttributes = [:]
         for layer in allLayers {
             if let index = indexes[layer], let policy = manifests[layer]?.combinedPolicy {
-                manifests[index.upload]?.policy = policy.forIndex
+                layerTable.setPolicy(policy.forIndex, of: index.upload)
             }
             refreshDerived(ofLayer: layer)
         }
@@ -182,16 +170,6 @@ extension PinsetState {
     /// - Throws: When a row refers to one that is not there.
     private mutating func restoreDerived() throws(WireError) {
         updateSites()
-        for id in manifests.keys.sorted() {
-            for (number, entry) in (manifests[id]?.entries ?? []).enumerated() {
-                guard case .sealed(let cid) = entry else { continue }
-                let use = ShardUse(upload: id, number: number)
-                guard let shard = shards.updateUses(of: cid, { $0.append(use) }) else {
-                    throw .missingField(what: "state", field: "shard \(cid)")
-                }
-                manifests[id]?.count(shard, times: 1)
-            }
-        }
         try restoreStacks()
         for root in roots.values { refreshDerived(ofPinned: root) }
         assignGroups(to: shards.numbers)

@@ -23,6 +23,7 @@ extension PinsetState {
         dirty = DirtyRows()
         holderTable.forgetChanges()
         uploadTable.forgetChanges()
+        layerTable.forgetChanges()
         rootTable.forgetChanges()
         dropTable.forgetChanges()
         savedHolderCount = shards.holders.ids.count
@@ -70,8 +71,7 @@ extension PinsetState {
             if dirty.header || !rows.changedOnly { _ = rows.body(.upsert(headerRow)) }
         case .peer: holderTable.visit(rows)
         case .upload: uploadTable.visit(rows)
-        case .uploadShard:
-            rows.visit(allShardUses, changed: dirty.entries, RowKey.entry) { entry($0)?.rowValue }
+        case .uploadShard: layerTable.visitEntries(rows)
         case .shard:
             rows.visit(allShardRows.sorted(), changed: changedShardRows, RowKey.cid, shardRow)
         case .root: rootTable.visitPinned(rows)
@@ -82,14 +82,8 @@ extension PinsetState {
             }
         case .removedRoot: rootTable.visitRemoved(rows)
         case .token: accessTable.visitTokens(rows)
-        case .detached:
-            rows.visit(detached.sorted(), changed: dirty.detached, RowKey.upload) {
-                manifests[$0]?.rowValue
-            }
-        case .index:
-            rows.visit(indexes.keys.sorted(), changed: dirty.indexes, RowKey.upload) {
-                indexes[$0]?.rowValue
-            }
+        case .detached: layerTable.visitDetached(rows)
+        case .index: layerTable.visitIndexes(rows)
         case .claim:
             rows.visit(catalog.claims.keys.sorted(), changed: catalog.dirtyClaims, RowKey.claim) {
                 catalog.claims[$0]?.wire
@@ -116,18 +110,6 @@ extension PinsetState {
             let changed: [DatasetID?] = (dirty.recoveries ? recoveryRowKeys : []) + dirty.draftEnds
             rows.visit(recoveryRowKeys, changed: changed, RowKey.recovery, recoveryRow)
         }
-    }
-
-    private var allShardUses: [ShardUse] {
-        manifests.keys.sorted().flatMap { id in
-            (manifests[id]?.entries ?? []).indices.map { ShardUse(upload: id, number: $0) }
-        }
-    }
-
-    private func entry(_ use: ShardUse) -> Manifest.Entry? {
-        guard let entries = manifests[use.upload]?.entries, entries.indices.contains(use.number)
-        else { return nil }
-        return entries[use.number]
     }
 
     private var headerRow: StateRow {

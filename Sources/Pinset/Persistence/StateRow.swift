@@ -75,11 +75,8 @@ struct DropKey {
 /// the end of a large root changes many rows, each of them once.
 struct DirtyRows: Sendable {
     var header = false
-    var entries: [ShardUse] = []
     var shards: [CID] = []
     var requests: [LogIndex] = []
-    var detached: [UploadID] = []
-    var indexes: [UploadID] = []
     var recoveries = false
     var draftEnds: [DatasetID] = []
 }

@@ -67,7 +67,7 @@ extension PinsetState {
             _ = releaseManifest(old)
         }
         for item in layers {
-            manifests[item.upload]?.indexRoot = item.root
+            layerTable.setIndexRoot(item.root, of: item.upload)
             _ = releaseManifest(item.upload)
         }
         return .done

@@ -131,8 +131,7 @@ extension PinsetState {
     }
 
     private mutating func setIndex(_ index: IndexRecord?, of layout: UploadID) {
-        indexes[layout] = index
-        dirty.indexes.append(layout)
+        layerTable.setIndex(index, of: layout)
         effects.changes.layouts.insert(layout)
         refreshDerived(ofLayer: layout)
         if let root = manifests[layout]?.root { updateOverheads(ofRoot: root) }

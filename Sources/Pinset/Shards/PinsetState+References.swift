@@ -66,10 +66,10 @@ extension PinsetState {
 
     mutating func addUse(_ use: ShardUse, of cid: CID) {
         ungroup(cid)
-        let shard = shards.updateUses(of: cid) { $0.append(use) }
-        manifests[use.upload]?.set(.sealed(cid), at: use.number)
-        if let shard { manifests[use.upload]?.count(shard, times: 1) }
-        dirty.entries.append(use)
+        guard let shard = shards.updateUses(of: cid, { $0.append(use) }) else {
+            preconditionFailure("shard \(cid) is inserted before its first use")
+        }
+        layerTable.addShard(shard, at: use)
         updateRedundancy(of: cid)
         updateIndexNeed(ofUsersOf: cid)
     }
@@ -82,9 +82,7 @@ extension PinsetState {
         guard let old = manifests[id] else { return }
         let keepsPolicies = old.policy == policy && old.claimPolicies == claimPolicies
         if keepsPolicies, old.owner == owner { return }
-        manifests[id]?.owner = owner
-        manifests[id]?.policy = policy
-        manifests[id]?.claimPolicies = claimPolicies
+        layerTable.assign(id, to: owner, policy, claimPolicies: claimPolicies)
         refreshShards(of: id, keepsPolicies: manifests[id]?.policies == old.policies)
         if !old.stacks.isEmpty { refreshDerived(ofLayer: id) }
     }
@@ -115,7 +113,9 @@ extension PinsetState {
             cancelReservation(id, number)
         }
         if isReferenced(id) {
-            if rules.hasClaims, let root = manifests[id]?.root { manifests[id]?.indexRoot = root }
+            if rules.hasClaims, let root = manifests[id]?.root {
+                layerTable.setIndexRoot(root, of: id)
+            }
             detach(id, as: .base)
             return (0, 0)
         }
@@ -134,8 +134,7 @@ extension PinsetState {
         if start > 0 {
             detach(id, as: .releasing)
         } else {
-            manifests[id] = nil
-            if detached.remove(id) != nil { dirty.detached.append(id) }
+            layerTable.delete(id)
         }
         return deleted
     }
@@ -149,12 +148,7 @@ extension PinsetState {
 
     /// Removes the entries from number `count` on, none of which may still reference a shard.
     mutating func truncate(_ id: UploadID, to count: Int) {
-        while let length = manifests[id]?.entries.count, length > count {
-            if case .reserved(let reservation) = manifests[id]?.popLast() {
-                holderTable.release(reservation)
-            }
-            dirty.entries.append(ShardUse(upload: id, number: length - 1))
-        }
+        for reservation in layerTable.truncate(id, to: count) { holderTable.release(reservation) }
     }
 
     /// Removes shards from a fenced upload. Its other entries keep their numbers.
@@ -171,15 +165,13 @@ extension PinsetState {
         if case .reserved(let reservation) = manifests[id]?.entries[number] {
             holderTable.release(reservation)
         }
-        manifests[id]?.set(.vacant, at: number)
-        dirty.entries.append(ShardUse(upload: id, number: number))
+        layerTable.vacate(ShardUse(upload: id, number: number))
     }
 
     private mutating func detach(_ id: UploadID, as owner: Manifest.Owner) {
         guard let policy = manifests[id]?.policy else { return }
         assign(id, to: owner, policy)
-        detached.insert(id)
-        dirty.detached.append(id)
+        layerTable.detach(id)
     }
 
     /// - Returns: The size of the shard's files, if this was its last reference.
@@ -188,7 +180,7 @@ extension PinsetState {
         ungroup(cid)
         shards.updateUses(of: cid) { $0.removeAll { $0 == use } }
         guard let shard = shards[cid] else { return nil }
-        manifests[use.upload]?.count(shard.description, times: -1)
+        layerTable.discount(shard.description, in: use.upload)
         if shard.uses.isEmpty { return deleteShard(shard) }
         updateRedundancy(of: cid)
         updateIndexNeed(ofUsersOf: cid)

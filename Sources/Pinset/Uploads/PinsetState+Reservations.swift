@@ -159,7 +159,6 @@ extension PinsetState {
     mutating func setReservation(
         _ id: UploadID, _ number: Int, _ reservation: Reservation
     ) {
-        manifests[id]?.set(.reserved(reservation), at: number)
-        dirty.entries.append(ShardUse(upload: id, number: number))
+        layerTable.setReservation(reservation, at: ShardUse(upload: id, number: number))
     }
 }

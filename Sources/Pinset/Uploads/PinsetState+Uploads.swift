@@ -43,7 +43,7 @@ extension PinsetState {
         upload.stackedBaseLayers = options.base.flatMap { stacks[$0]?.layers } ?? []
         upload.sourceLayers = options.sources.flatMap(layers(of:))
         uploadTable.open(upload)
-        manifests[id] = Manifest(opening: upload)
+        layerTable.create(Manifest(opening: upload), as: id)
     }
 
     mutating func commitUpload(_ id: UploadID, _ commit: UploadCommit) throws(Refusal) -> Outcome {
