@@ -94,7 +94,7 @@ extension PinsetState {
         if !previous.hasClaims, rules.hasClaims { migrateToVersion3() }
         if !previous.hasPackedRows, rules.hasPackedRows {
             migrateDatasetsToVersion4()
-            migrateShardRowsToVersion4()
+            placedShards.renumberHolders()
             updateSharedShards()
         }
         updateSites()

@@ -34,7 +34,7 @@ package struct PinsetState: Sendable {
     var holderTable = HolderTable()
     var uploadTable = UploadTable()
     var layerTable = LayerTable()
-    var shards = ShardTable()
+    var placedShards = PlacedShards()
     var rootTable = RootTable()
     var dropTable = DropTable()
     var accessTable = AccessTable()
@@ -47,7 +47,6 @@ package struct PinsetState: Sendable {
 
     // Derived from the rest, never saved.
 
-    var placements = PlacementIndex()
     /// Of the holders that are not draining.
     package internal(set) var spread = Spread(countsPeers: false, ranking: .crowding)
     var pinOverheads = PinOverheads()
@@ -59,11 +58,7 @@ package struct PinsetState: Sendable {
     var erasures = Erasures()
     var recentFacts = RecentFacts()
     var dirty = DirtyRows()
-    /// How many of the shard table's holders have a row.
-    var savedHolderCount = 0
     var effects = PendingEffects()
-    /// Shards that the current command has taken out of `placements`.
-    var ungrouped: Set<CID> = []
     /// The shard references that the current command may still release.
     var releaseBudget = Int.max
     var releases = ReleaseLedger()

@@ -66,7 +66,7 @@ extension PinsetState {
 
     /// Must follow every change to the records or their labels.
     mutating func updateSites() {
-        placements.setSites(holders.map(\.site), in: declaredFailureDomain, rankedBy: ranking)
+        placedShards.setSites(holders.map(\.site), in: declaredFailureDomain, rankedBy: ranking)
         updateSpread()
     }
 

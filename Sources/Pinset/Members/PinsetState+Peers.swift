@@ -132,8 +132,8 @@ extension PinsetState {
     mutating func loseCopies(of peer: PeerID) {
         regroup()
         for cid in lowestFiles(on: peer, after: nil, limit: .max) {
-            updateShard(cid) { $0.copies.removeAll { $0.peer == peer } }
-            shards.packIfLarge()
+            placedShards.update(cid) { $0.copies.removeAll { $0.peer == peer } }
+            placedShards.packIfLarge()
         }
         effects.changes.shards.formUnion(dropTable.forgetAll(of: peer))
         effects.peers.insert(peer)

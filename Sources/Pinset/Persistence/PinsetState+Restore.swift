@@ -50,13 +50,14 @@ extension PinsetState {
         try restoreHeader(header, requestEntries)
         uploadTable.finishRestoring()
         try restoreManifests()
-        shards = try shardRows.finish(expectingPackedRows: rules.hasPackedRows)
+        var table = try shardRows.finish(expectingPackedRows: rules.hasPackedRows)
         for id in entries.keys.sorted() {
             try layerTable.restoreEntries(entries.removeValue(forKey: id) ?? [], of: id) {
                 cid, use in
-                shards.updateUses(of: cid) { $0.append(use) }
+                table.updateUses(of: cid) { $0.append(use) }
             }
         }
+        placedShards = PlacedShards(restoring: consume table)
         try restoreDerived()
         forgetChanges()
     }

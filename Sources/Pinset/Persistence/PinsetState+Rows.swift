@@ -7,7 +7,7 @@ extension PinsetState {
     /// transaction before it tells anyone an outcome.
     package mutating func drainChanges() -> [RowChange] {
         defer { forgetChanges() }
-        shards.pack()
+        placedShards.pack()
         noteChangedFacts()
         var changes: [RowChange] = []
         for table in StateTable.inRowOrder {
@@ -26,7 +26,7 @@ extension PinsetState {
         layerTable.forgetChanges()
         rootTable.forgetChanges()
         dropTable.forgetChanges()
-        savedHolderCount = shards.holders.ids.count
+        placedShards.forgetChanges()
         accessTable.forgetChanges()
         (catalog.dirtyClaims, catalog.dirtyDatasets) = ([], [])
         catalog.dirtyDrafts = []
@@ -37,7 +37,7 @@ extension PinsetState {
     package func forEachRow<E: Error>(_ body: (StateRow) throws(E) -> Void) throws(E) {
         guard shards.isPacked else {
             var packed = self
-            packed.shards.pack()
+            packed.placedShards.pack()
             return try packed.forEachRow(body)
         }
         for table in StateTable.inRowOrder {
@@ -72,8 +72,7 @@ extension PinsetState {
         case .peer: holderTable.visit(rows)
         case .upload: uploadTable.visit(rows)
         case .uploadShard: layerTable.visitEntries(rows)
-        case .shard:
-            rows.visit(allShardRows.sorted(), changed: changedShardRows, RowKey.cid, shardRow)
+        case .shard: placedShards.visitShards(rows, hasPackedRows: rules.hasPackedRows)
         case .root: rootTable.visitPinned(rows)
         case .drop: dropTable.visit(rows)
         case .request:
@@ -98,10 +97,7 @@ extension PinsetState {
             rows.visit(allDrafts.map(\.id), changed: catalog.dirtyDrafts, RowKey.draft) {
                 draft($0)?.wire
             }
-        case .holder:
-            rows.visit(
-                holderRows(from: 0), changed: holderRows(from: savedHolderCount), RowKey.holder,
-                holderRow)
+        case .holder: if rules.hasPackedRows { placedShards.visitHolders(rows) }
         case .importJob:
             rows.visit(Array(imports.jobs.keys), changed: imports.dirty, RowKey.text) {
                 importJob($0)?.wire

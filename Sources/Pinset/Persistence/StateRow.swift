@@ -75,7 +75,6 @@ struct DropKey {
 /// the end of a large root changes many rows, each of them once.
 struct DirtyRows: Sendable {
     var header = false
-    var shards: [CID] = []
     var requests: [LogIndex] = []
     var recoveries = false
     var draftEnds: [DatasetID] = []

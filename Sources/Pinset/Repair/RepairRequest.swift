@@ -82,7 +82,7 @@ extension PinsetState {
         let kept = replicasToKeep(receipts, of: shard, upTo: limit).kept
         let surplus = accept(receipts, of: cid, keeping: kept, decision: reservation.decision)
         if rules.hasClaims, !kept.isEmpty, let position = shard.fragmentOf {
-            updateShard(position.shard) { $0.decision = reservation.decision }
+            placedShards.update(position.shard) { $0.decision = reservation.decision }
         }
         completeRepair(id)
         return sealed(cid, alreadyHeld: true, surplus: surplus)

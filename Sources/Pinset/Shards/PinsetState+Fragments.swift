@@ -75,7 +75,7 @@ extension PinsetState {
     }
 
     mutating func setCodings(_ codings: [ShardCoding], of cid: CID) {
-        updateShard(cid) { $0.codings = codings }
+        placedShards.update(cid) { $0.codings = codings }
         for use in uses(of: cid) {
             updateIndexNeed(of: use.upload, root: manifests[use.upload]?.root)
         }
@@ -88,8 +88,9 @@ extension PinsetState {
         guard let codings = shards[cid]?.codings, !codings.contains(coding) else { return }
         for (number, fragment) in fragments.enumerated() {
             insertShard(fragment, redundancy: .replicas(min: 1, max: 1), decision: decision)
-            shards[fragment.cid]?.fragmentOf = FragmentPosition(
-                shard: cid, code: code, number: number)
+            placedShards.update(fragment.cid) {
+                $0.fragmentOf = FragmentPosition(shard: cid, code: code, number: number)
+            }
         }
         setCodings(codings + [coding], of: cid)
     }
@@ -137,7 +138,9 @@ extension PinsetState {
                 removeCopy(copy, of: fragment.cid)
             }
         }
-        if !kept.isEmpty { updateShard(coded.shard.cid) { $0.decision = reservation.decision } }
+        if !kept.isEmpty {
+            placedShards.update(coded.shard.cid) { $0.decision = reservation.decision }
+        }
         return surplus
     }
 

@@ -26,39 +26,14 @@ extension PinsetState {
 
     // MARK: - Maintenance
 
-    mutating func updateShard(_ cid: CID, _ change: (inout ShardRecord) -> Void) {
-        noteChange(of: cid)
-        guard var shard = shards[cid] else { return }
-        change(&shard)
-        shards[cid] = shard
-    }
-
-    /// Marks a shard's row as changed.
-    mutating func noteChange(of cid: CID) {
-        ungroup(cid)
-        if dirty.shards.last != cid { dirty.shards.append(cid) }
-    }
-
-    /// Takes a shard out of the index until `regroup`. Must precede its deletion and any change to
-    /// its uses.
-    mutating func ungroup(_ cid: CID) {
-        guard ungrouped.insert(cid).inserted, let shard = shards[cid] else { return }
-        if shard.group != nil, let number = shards.clearGroup(of: cid) {
-            placements.remove(shard, number: number)
-        }
-        if let position = shard.fragmentOf { ungroup(position.shard) }
-        for coding in shard.codings { effects.changes.shards.formUnion(coding.fragments) }
-    }
-
     mutating func regroup() {
-        shards.pack()
-        assignGroups(to: ungrouped.compactMap(shards.number(ofShard:)))
+        let (numbers, files) = placedShards.takeUngrouped()
+        assignGroups(to: numbers)
         if effects.changes.shards.isEmpty {
-            effects.changes.shards = ungrouped
+            effects.changes.shards = files
         } else {
-            effects.changes.shards.formUnion(ungrouped)
+            effects.changes.shards.formUnion(files)
         }
-        ungrouped = []
     }
 
     /// Adds shards of the packed table to the index.
@@ -85,13 +60,12 @@ extension PinsetState {
             }
             var group = key.flatMap { known[$0] }
             if group == nil, let record = shards[shard.cid] {
-                group = placements.group(
+                group = placedShards.group(
                     at: placement(of: record), fileByteCount: shard.fileByteCount)
                 if let key { known[key] = group }
             }
             guard let group else { preconditionFailure("a numbered shard has a record") }
-            placements.insert(shard, number: number, uses: uses, into: group)
-            shards.setGroup(group, of: number)
+            placedShards.assign(shard, number: number, uses: uses, to: group)
         }
     }
 

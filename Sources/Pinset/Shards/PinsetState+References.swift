@@ -65,8 +65,7 @@ extension PinsetState {
     }
 
     mutating func addUse(_ use: ShardUse, of cid: CID) {
-        ungroup(cid)
-        guard let shard = shards.updateUses(of: cid, { $0.append(use) }) else {
+        guard let shard = placedShards.updateUses(of: cid, { $0.append(use) }) else {
             preconditionFailure("shard \(cid) is inserted before its first use")
         }
         layerTable.addShard(shard, at: use)
@@ -91,9 +90,9 @@ extension PinsetState {
     mutating func refreshShards(of id: UploadID, keepsPolicies: Bool) {
         guard let manifest = manifests[id] else { return }
         for case .sealed(let cid) in manifest.entries {
-            ungroup(cid)
+            placedShards.ungroup(cid)
             if !keepsPolicies { updateRedundancy(of: cid) }
-            shards.packIfLarge()
+            placedShards.packIfLarge()
         }
         if let index = indexes[id] {
             assign(index.upload, to: .layout(id), manifest.combinedPolicy.forIndex)
@@ -124,7 +123,7 @@ extension PinsetState {
         var deleted = (shardCount: 0, byteCount: 0)
         // Drops are numbered in this order, which is part of the replicated state.
         for number in start..<count {
-            shards.packIfLarge()
+            placedShards.packIfLarge()
             guard let byteCount = removeUse(ShardUse(upload: id, number: number)) else { continue }
             deleted.shardCount += 1
             deleted.byteCount += byteCount
@@ -177,8 +176,7 @@ extension PinsetState {
     /// - Returns: The size of the shard's files, if this was its last reference.
     private mutating func removeUse(_ use: ShardUse) -> Int? {
         guard let cid = manifests[use.upload]?.entries[use.number].shard else { return nil }
-        ungroup(cid)
-        shards.updateUses(of: cid) { $0.removeAll { $0 == use } }
+        placedShards.updateUses(of: cid) { $0.removeAll { $0 == use } }
         guard let shard = shards[cid] else { return nil }
         layerTable.discount(shard.description, in: use.upload)
         if shard.uses.isEmpty { return deleteShard(shard) }
@@ -190,6 +188,6 @@ extension PinsetState {
     mutating func updateRedundancy(of cid: CID) {
         guard let shard = shards[cid] else { return }
         let strictest = strictestRedundancy(of: shard)
-        if strictest != shard.redundancy { updateShard(cid) { $0.redundancy = strictest } }
+        if strictest != shard.redundancy { placedShards.update(cid) { $0.redundancy = strictest } }
     }
 }

@@ -35,9 +35,9 @@ extension PinsetState {
         _ description: ShardDescription, redundancy: Redundancy, decision: KeptDecision
     ) {
         guard shards[description.cid] == nil else { return }
-        noteChange(of: description.cid)
-        shards[description.cid] = ShardRecord(
-            description: description, copies: [], redundancy: redundancy, decision: decision)
+        placedShards.insert(
+            ShardRecord(
+                description: description, copies: [], redundancy: redundancy, decision: decision))
     }
 
     /// The receipts of new holders that a shard needs, and its reliable replicas including those.
@@ -60,11 +60,10 @@ extension PinsetState {
         _ receipts: [Receipt], of cid: CID, keeping kept: [Receipt], decision: KeptDecision
     ) -> [PeerID] {
         let fresh = newReplicas(receipts, besides: shards[cid]?.copies ?? [])
-        noteChange(of: cid)
+        placedShards.noteChange(of: cid)
         for receipt in receipts where !fresh.contains(receipt) { renewCopy(receipt, of: cid) }
         for receipt in fresh where kept.contains(receipt) {
-            addCopy(receipt, of: cid)
-            shards[cid]?.decision = decision
+            addCopy(receipt, of: cid, decision: decision)
         }
         let surplus = fresh.filter { !kept.contains($0) }
         for receipt in surplus { dropFile(of: cid, receipt.fileByteCount, on: receipt.peer) }
@@ -101,16 +100,19 @@ extension PinsetState {
         _ peer: PeerID, shard cid: CID, generation: Int
     ) throws(Refusal) -> Outcome {
         guard let index = try copyIndex(peer, cid, generation, isGood: true) else { return .done }
-        shards[cid]?.copies[index].replacementGeneration = dropTable.nextGeneration()
-        return changed(cid, on: peer)
+        let next = dropTable.nextGeneration()
+        placedShards.update(cid) { $0.copies[index].replacementGeneration = next }
+        effects.peers.insert(peer)
+        return .done
     }
 
     mutating func markWhole(
         _ peer: PeerID, shard cid: CID, generation: Int
     ) throws(Refusal) -> Outcome {
         guard let index = try copyIndex(peer, cid, generation, isGood: false) else { return .done }
-        shards[cid]?.copies[index].replacementGeneration = nil
-        return changed(cid, on: peer)
+        placedShards.update(cid) { $0.copies[index].replacementGeneration = nil }
+        effects.peers.insert(peer)
+        return .done
     }
 
     /// - Returns: `nil` when the copy was dropped, replaced or marked meanwhile.
@@ -121,12 +123,6 @@ extension PinsetState {
         return shards[cid]?.copies.firstIndex {
             $0.peer == peer && $0.generation == generation && $0.isGood == isGood
         }
-    }
-
-    private mutating func changed(_ shard: CID, on peer: PeerID) -> Outcome {
-        noteChange(of: shard)
-        effects.peers.insert(peer)
-        return .done
     }
 
     mutating func dropDamaged(
@@ -163,7 +159,7 @@ extension PinsetState {
 
     mutating func removeCopy(_ copy: ShardCopy, of cid: CID) {
         if copy.isGood, let file = shards[cid] { noteRelease(ofFile: file) }
-        updateShard(cid) { $0.copies.removeAll { $0.peer == copy.peer } }
+        placedShards.update(cid) { $0.copies.removeAll { $0.peer == copy.peer } }
         holderTable.removeCopy(copy)
         dropFile(of: cid, copy.fileByteCount, on: copy.peer)
     }
@@ -180,8 +176,7 @@ extension PinsetState {
         var byteCount = 0
         for file in files {
             let cid = file.description.cid
-            noteChange(of: cid)
-            shards[cid] = nil
+            placedShards.delete(cid)
             for copy in file.copies {
                 removeCopy(copy, of: cid)
                 byteCount += copy.fileByteCount
@@ -190,13 +185,15 @@ extension PinsetState {
         return byteCount
     }
 
-    private mutating func addCopy(_ receipt: Receipt, of cid: CID) {
+    private mutating func addCopy(_ receipt: Receipt, of cid: CID, decision: KeptDecision) {
         // The receipt's generation is the one on disk: its drop may have been forgotten since.
         let copy = ShardCopy(
             peer: receipt.peer, generation: receipt.generation,
             fileByteCount: receipt.fileByteCount)
-        let index = shards[cid]?.copies.partitionPoint { $0.peer < receipt.peer } ?? 0
-        shards[cid]?.copies.insert(copy, at: index)
+        placedShards.update(cid) {
+            $0.copies.insert(copy, at: $0.copies.partitionPoint { $0.peer < receipt.peer })
+            $0.decision = decision
+        }
         effects.peers.insert(receipt.peer)
         holderTable.addCopy(copy)
     }
@@ -206,9 +203,11 @@ extension PinsetState {
         guard let index = shards[cid]?.copies.firstIndex(where: { $0.peer == receipt.peer }),
             let known = shards[cid]?.copies[index].generation, known < receipt.generation
         else { return }
-        shards[cid]?.copies[index].generation = receipt.generation
-        // Receipts for a file from before the damage are refused.
-        shards[cid]?.copies[index].replacementGeneration = nil
+        placedShards.update(cid) {
+            $0.copies[index].generation = receipt.generation
+            // Receipts for a file from before the damage are refused.
+            $0.copies[index].replacementGeneration = nil
+        }
         effects.peers.insert(receipt.peer)
     }
 

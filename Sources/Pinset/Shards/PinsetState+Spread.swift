@@ -39,7 +39,7 @@ extension PinsetState {
         }
         for cid in shared.flatMap(cids(in:)).sorted() {
             updateRedundancy(of: cid)
-            shards.packIfLarge()
+            placedShards.packIfLarge()
         }
     }
 

@@ -1,42 +1,5 @@
 import Multiformats
 
-/// The rows of the shard table, which must be packed.
-///
-/// From cluster version 4, a row is a `PackedShard`, and the numbers of holders are replicated too.
-/// Before it, each shard and each fragment has a row with named fields.
-extension PinsetState {
-
-    var allShardRows: [CID] {
-        rules.hasPackedRows ? shards.numbers.map { shards.description(of: $0).cid } : shards.keys
-    }
-
-    /// A fragment stays among them, so that a row which it had before is deleted.
-    var changedShardRows: [CID] {
-        guard rules.hasPackedRows else { return dirty.shards }
-        let changed = Set(dirty.shards)
-        let fragments = changed.filter { shards.number(ofShard: $0) == nil }
-        return Array(changed.union(fragments.compactMap { shards[$0]?.fragmentOf?.shard }))
-    }
-
-    func shardRow(_ cid: CID) -> CBOR? {
-        guard rules.hasPackedRows else { return shards[cid]?.rowValue }
-        return shards.number(ofShard: cid).map { .bytes(shards.packedShard($0).bytes) }
-    }
-
-    func holderRows(from first: Int) -> [Int] {
-        rules.hasPackedRows ? Array(shards.holders.ids.indices.dropFirst(first)) : []
-    }
-
-    func holderRow(_ number: Int) -> CBOR? { shards.holders.ids[number].wire }
-
-    /// Until now, each peer has numbered the holders in the order in which it read their records.
-    mutating func migrateShardRowsToVersion4() {
-        shards.renumberHolders()
-        savedHolderCount = 0
-        dirty.shards += shards.keys
-    }
-}
-
 /// Restores a shard table from its rows, in any order.
 struct ShardRowReader {
     /// A hash stands for the key, because a million CIDs would take 64 MB.
