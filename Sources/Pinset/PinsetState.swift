@@ -31,6 +31,8 @@ package struct PinsetState: Sendable {
     }
     package internal(set) var modes: Set<ClusterMode> = []
 
+    // Only these types change rows. Their files give the state read-only views of them, and
+    // ARCHITECTURE.md lists the folders that may change each.
     var holderTable = HolderTable()
     var uploadTable = UploadTable()
     var layerTable = LayerTable()

@@ -9,9 +9,9 @@ struct Catalog: Sendable {
     /// The last number that a claim or a dataset received.
     var lastID = 0
     /// Keys of the rows that have changed since they were last saved.
-    var dirtyClaims: Set<ClaimID> = []
-    var dirtyDatasets: Set<DatasetID> = []
-    var dirtyDrafts: Set<DraftID> = []
+    private(set) var dirtyClaims: Set<ClaimID> = []
+    private(set) var dirtyDatasets: Set<DatasetID> = []
+    private(set) var dirtyDrafts: Set<DraftID> = []
     /// The stacks of attributes that may differ from their claims.
     var changedAttributes: [UploadID: ClaimID] = [:]
 
@@ -49,6 +49,12 @@ struct Catalog: Sendable {
     private(set) var userDrafts = SortedSet<DraftID>()
     /// How many claims and datasets have each automatic policy.
     private(set) var automaticPolicies: [AllocationPolicy: Int] = [:]
+
+    mutating func forgetChanges() {
+        dirtyClaims = []
+        dirtyDatasets = []
+        dirtyDrafts = []
+    }
 
     mutating func save(_ given: Claim) {
         let claim = given.succeeding(claims[given.id], at: changePosition)

@@ -20,12 +20,6 @@ package enum ImportCommand: Equatable, Sendable {
     case throttled(String, lease: UploadID, reason: String?)
 }
 
-/// The jobs, by ID.
-struct ImportTable: Sendable {
-    var jobs: [String: ImportJob] = [:]
-    var dirty: Set<String> = []
-}
-
 extension PinsetState {
     package func importJob(_ id: String) -> ImportJob? { imports.jobs[id] }
 
@@ -244,15 +238,13 @@ extension PinsetState {
         guard ended.count > ImportJob.endedLimit else { return }
         let older = ended.sorted { $0.updatedAt < $1.updatedAt }.dropLast()
         let oldest = older.first { keptDraft(of: $0) == nil } ?? older[0]
-        imports.jobs[oldest.id] = nil
-        imports.dirty.insert(oldest.id)
+        imports.delete(oldest.id)
     }
 
     private mutating func save(_ changed: ImportJob) {
         var job = changed
         job.updatedAt = logTime
-        imports.jobs[job.id] = job
-        imports.dirty.insert(job.id)
+        imports.save(job)
         effects.changes.imports = true
     }
 }

@@ -37,9 +37,7 @@ extension PinsetState {
             case .dataset: catalog.save(try Dataset(wire: value))
             case .owner: accessTable.save(try OwnerRecord(wire: value))
             case .draft: catalog.save(try Draft(wire: value))
-            case .importJob:
-                let job = try ImportJob(wire: value)
-                imports.jobs[job.id] = job
+            case .importJob: imports.save(try ImportJob(wire: value))
             case .recovery: try restoreRecoveryRow(key: row.key, value)
             case .request:
                 let index = try RowKey.decodeRequest(row.key)

@@ -28,9 +28,8 @@ extension PinsetState {
         dropTable.forgetChanges()
         placedShards.forgetChanges()
         accessTable.forgetChanges()
-        (catalog.dirtyClaims, catalog.dirtyDatasets) = ([], [])
-        catalog.dirtyDrafts = []
-        imports.dirty = []
+        catalog.forgetChanges()
+        imports.forgetChanges()
     }
 
     /// Hands every row to `body`, in order of table and key, without building them all first.
@@ -98,10 +97,7 @@ extension PinsetState {
                 draft($0)?.wire
             }
         case .holder: if rules.hasPackedRows { placedShards.visitHolders(rows) }
-        case .importJob:
-            rows.visit(Array(imports.jobs.keys), changed: imports.dirty, RowKey.text) {
-                importJob($0)?.wire
-            }
+        case .importJob: imports.visit(rows)
         case .recovery:
             let changed: [DatasetID?] = (dirty.recoveries ? recoveryRowKeys : []) + dirty.draftEnds
             rows.visit(recoveryRowKeys, changed: changed, RowKey.recovery, recoveryRow)

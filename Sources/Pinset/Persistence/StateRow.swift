@@ -71,8 +71,7 @@ struct DropKey {
     var shard: CID
 }
 
-/// Keys of rows that differ from what was last drained, in any order and some of them repeatedly:
-/// the end of a large root changes many rows, each of them once.
+/// The changed rows that belong to no table type, in any order and some of them repeatedly.
 struct DirtyRows: Sendable {
     var header = false
     var requests: [LogIndex] = []
