@@ -291,7 +291,7 @@ final class ArchiveImport {
             guard count <= PinsetState.jointCommitLimit else {
                 throw ArchiveContentError.tooManyRoots(limit: PinsetState.jointCommitLimit)
             }
-            guard count == 1 || sink.mayCreatePlainPins else {
+            guard count == 1 || sink.guards.mayCreatePlainPins else {
                 throw ArchiveContentError.severalRootsRestricted
             }
             try completeness?.addRoot(root)

@@ -19,6 +19,7 @@ struct SiblingPins {
     let index: IndexReader
     let peer: CommitEnvironment
     let reader: BlockReader
+    let guards: UploadSession.Guards
     let log: Logger
 
     /// - Returns: The root's entry, and its upload, which the caller aborts unless `joint` commits.
@@ -32,7 +33,7 @@ struct SiblingPins {
             selection, BaseSource(root: root, layout: plan.upload, layers: [layer]),
             index: reader.indexes.open(index, of: layer), driver: peer.driver, reader: reader)
         let session = UploadSession(
-            siblingPlan(), in: peer, reader: reader, base: base, isIndexed: true,
+            siblingPlan(), in: peer, reader: reader, guards: guards, base: base, isIndexed: true,
             totals: AddParameters().totals, log: log)
         let content = RawArchiveContent(
             archive: ArchiveImport(

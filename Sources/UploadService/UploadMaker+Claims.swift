@@ -6,7 +6,6 @@ import Multiformats
 import PeerRuntime
 import Pinset
 import ShardPlanner
-import ShardReading
 
 /// Adds, changes and removes claims on stored roots without transferring data.
 extension UploadMaker {
@@ -98,38 +97,8 @@ extension UploadMaker {
     ) async throws -> Outcome {
         let quota = options.owner == token?.owner ? token?.quotaByteCount : nil
         let destination = EditDestination(options: options, intent: intent, quotaByteCount: quota)
-        try await checkNoObjectHides(root, addedWith: options)
-        return try await editor.drafts.reader.attributes.adding(root, to: destination) { previous in
-            let content = try await open(root)
-            var version = NewVersion(root: root, in: content, after: previous, to: destination)
-            version.original = try await peer.driver.read {
-                $0.attributeSource(ofPinning: root, with: options, named: source)
-            }
-            return version
-        } commit: { change in
-            try await peer.driver.perform(
-                .catalog(
-                    change.map { .claimVersion(root, options, intent, $0) }
-                        ?? .claimRoot(root, options, intent)))
-        }
-    }
-
-    /// A claim that moves to a dataset becomes its newest version, which no older object may hide.
-    package func checkNoObjectHides(_ claim: Claim, movedTo name: String) async throws {
-        var options = claim.options
-        (options.name, options.request) = (name, nil)
-        try await checkNoObjectHides(claim.root, addedWith: options)
-    }
-
-    private func checkNoObjectHides(_ root: CID, addedWith options: UploadOptions) async throws {
-        try await editor.drafts.reader.checkNoObjectHides(root, addedWith: options) {
-            try await open(root)
-        }
-    }
-
-    private func open(_ root: CID) async throws -> DatasetReader {
-        try await bases.reader.open(root) { state in
-            state.root(root).map { state.indexedLayers(of: $0.upload) } ?? []
+        return try await editor.publisher.claim(root, in: destination, with: intent) {
+            $0.attributeSource(ofPinning: root, with: options, named: source)
         }
     }
 
@@ -142,12 +111,12 @@ extension UploadMaker {
         try Self.checkRestriction(of: token, name: claim.options.name)
         let change = try change(try await beginChange())
         let mayRemove = token?.mayRemove(name: claim.options.name, owner: claim.owner) ?? true
+        let command = try await editor.publisher.update(
+            of: [claim], with: change, mayRemove: mayRemove)
         try await owners.withinQuotas(requestedBy: PinCaller(token)) {
             $0.charges(ofUpdating: [claim], with: change)
         } perform: {
-            try await names.perform(
-                .catalog(.updateClaims([claim.id], change, mayRemove: mayRemove)), with: peer.driver
-            )
+            try await names.perform(.catalog(command), with: peer.driver)
         }
         try await peer.recorder.record(claim.root)
     }

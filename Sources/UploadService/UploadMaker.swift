@@ -143,18 +143,17 @@ package final class UploadMaker: Sendable {
         (plan.isResumable, plan.leaseSeconds) = (isResumable, leaseSeconds)
         plan.isRepeatable = isRepeatable
         plan.leader = leader
+        let guards = UploadSession.Guards(
+            publisher: editor.publisher,
+            replacement: ReplacementGuard(parameters, options, editor: editor, driver: peer.driver),
+            mayCreatePlainPins: token?.isRestricted != true)
         let session = UploadSession(
-            plan, in: peer, reader: bases.reader, base: base, inherited: inherited,
+            plan, in: peer, reader: bases.reader, guards: guards, base: base, inherited: inherited,
             // The upload that joins the streams indexes their blocks.
             isIndexed: isIndexed && leader == nil,
             buffers: buffers, totals: parameters.totals, log: log)
         session.mayReadStoredBlocks = token?.mayListAllPins ?? !owners.hasAccessControl
-        session.mayCreatePlainPins = token?.isRestricted != true
-        session.attributes = editor.drafts.reader.attributes
-        session.drafts = editor.drafts.reader
         session.token = token
-        session.replacementGuard = ReplacementGuard(
-            parameters, options, editor: editor, driver: peer.driver)
         session.edit = parameters.target.map {
             UploadEdit($0, allowsBase: parameters.allowsBase, plan: plan, editor: editor)
         }

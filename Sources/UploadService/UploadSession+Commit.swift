@@ -16,7 +16,7 @@ extension UploadSession {
         let start = ContinuousClock.now
         let entry = try await content.finish()
         try entry.cid.checkIsExpected(root)
-        try await replacementGuard?.check(
+        try await guards.replacement.check(
             .init(
                 root: entry, fileCount: fileCount(of: content),
                 emptyFile: emptyFile(in: content, below: entry)))
@@ -36,7 +36,6 @@ extension UploadSession {
                 siblings = try await commit(summary, with: others, newShards: newShards)
             } else {
                 await publishIndex(of: entry.cid, newShards: newShards)
-                try await checkNoObjectHides(entry.cid)
                 try await commit(summary)
             }
         } catch CommitError.pinnedLonger(let root, let end) {
@@ -174,13 +173,14 @@ extension UploadSession {
     }
 
     private func commit(_ summary: CommitMachine.Content) async throws {
-        guard let attributes else { return try await writer.commit(summary) }
         let (root, plan) = (summary.root, writer.plan)
         var options = plan.options
         options.sources = []
         let destination = EditDestination(
             options: options, intent: plan.intent, quotaByteCount: plan.quotaByteCount)
-        try await attributes.adding(root, to: destination) { previous in
+        try await guards.publisher.add(root, to: destination) {
+            try await openSealed(root)
+        } describe: { previous in
             var original: Claim?
             if let id = attributeSource { original = try await peer.driver.read { $0.claim(id) } }
             guard previous != nil || original != nil || plan.options.request?.number != nil
@@ -189,16 +189,8 @@ extension UploadSession {
             var version = NewVersion(root: root, in: content, after: previous, to: destination)
             (version.nodes, version.original) = (layer.nodes, original)
             return version
-        } commit: { change in
-            var summary = summary
-            summary.attributes = change
-            try await writer.commit(summary)
-        }
-    }
-
-    private func checkNoObjectHides(_ root: CID) async throws {
-        try await drafts?.checkNoObjectHides(root, addedWith: writer.plan.options) {
-            try await openSealed(root)
+        } propose: { permit in
+            try await writer.commit(summary, with: permit)
         }
     }
 
@@ -220,7 +212,7 @@ extension UploadSession {
         let pins = SiblingPins(
             plan: writer.plan,
             index: try await index.finish(root: first.root, newShards: newShards), peer: peer,
-            reader: reader, log: log)
+            reader: reader, guards: guards, log: log)
         let joint = JointCommit(in: peer)
         var prepared: [(entry: ImportedEntry, writer: ShardedWriter)] = []
         do {
@@ -230,9 +222,11 @@ extension UploadSession {
                 try await writer.checkQuota()
             }
             await publishIndex(of: first.root, newShards: newShards)
-            try await checkNoObjectHides(first.root)
-            try await joint.add(first, of: writer)
-            try await joint.commit()
+            try await guards.publisher.addJointly(first.root, with: writer.plan.options) {
+                try await openSealed(first.root)
+            } propose: { permit in
+                try await joint.commit(first, of: writer, with: permit)
+            }
         } catch {
             for sibling in prepared { await sibling.writer.abort(reason: "\(error)") }
             throw error

@@ -18,6 +18,14 @@ import Synchronization
 ///
 /// One task uses it. To continue an earlier session, `putAgain` its blocks and call `resume`.
 final class UploadSession: BlockSink {
+    /// What the root must pass before it is pinned or put.
+    struct Guards {
+        let publisher: VersionPublisher
+        let replacement: ReplacementGuard
+        /// The additional roots of a CAR become plain pins.
+        let mayCreatePlainPins: Bool
+    }
+
     let peer: CommitEnvironment
     let layer: LayerBuilder
     let reader: BlockReader
@@ -28,23 +36,17 @@ final class UploadSession: BlockSink {
     /// Set once the version is known to be a stack, or the payload to list only its new blocks:
     /// the bytes of the subtrees that it omits whole.
     var provenByteCount: Int?
+    let guards: Guards
     let totals: AddParameters.Totals
     let log: Logger
     private(set) var fileCount = 0
     private(set) var lastFile: ImportedEntry?
     /// Whether the client may use any block in the cluster, not only those of its base.
     var mayReadStoredBlocks = false
-    /// The additional roots of a CAR become plain pins.
-    var mayCreatePlainPins = true
     /// Decides which other datasets a warning may mention.
     var token: TokenRecord?
-    var replacementGuard: ReplacementGuard?
-    /// Refuses a version that uncommitted S3 objects would hide.
-    var drafts: DraftReader?
     /// Takes the root instead of a pin.
     var edit: UploadEdit?
-    /// Derives the attributes of a new version. Without it, all of its files count as new.
-    var attributes: AttributeStore?
     /// A version with the same root, whose attributes the new one takes.
     var attributeSource: ClaimID?
     /// Any task sets it when another request waits for the upload.
@@ -58,10 +60,11 @@ final class UploadSession: BlockSink {
     ///   with the new directory nodes, or with concurrent writes to the draft.
     init(
         _ plan: CommitMachine.Plan, in environment: CommitEnvironment, reader: BlockReader,
-        base: UploadBase?, inherited: InheritedBlocks? = nil,
+        guards: Guards, base: UploadBase?, inherited: InheritedBlocks? = nil,
         isIndexed: Bool, buffers: Bool = false, totals: AddParameters.Totals, log: Logger
     ) {
         self.reader = reader
+        self.guards = guards
         self.base = base
         self.inherited = inherited
         self.totals = totals

@@ -23,7 +23,11 @@ package final class JointCommit {
         members.append((writer.driver, prepared))
     }
 
-    package func commit() async throws {
+    /// Adds the first root, which alone can become a version, and pins all.
+    package func commit(
+        _ content: CommitMachine.Content, of writer: ShardedWriter, with permit: VersionPermit
+    ) async throws {
+        try await add(permit.completing(content), of: writer)
         try await state.settle(.commitUploads(members.map(\.prepared.root)))
         for member in members { await member.driver.cleanUp(member.prepared.cleanUp) }
         for member in members { try await recorder.record(member.prepared.root.commit.root) }

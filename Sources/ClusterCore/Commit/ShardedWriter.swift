@@ -186,15 +186,17 @@ package final class ShardedWriter {
     }
 
     /// Pins the root of a sealed upload.
-    package func commit(_ content: CommitMachine.Content) async throws {
-        try await request(.commit(content))
+    package func commit(_ content: CommitMachine.Content, with permit: VersionPermit) async throws {
+        try await request(.commit(permit.completing(content)))
     }
 
     /// Seals the shard of an edit and pins its root, in one command if possible.
-    package func sealAndCommit(_ content: CommitMachine.Content) async throws {
-        try await closeLastShard { .closeLastShardOfEdit($0, content) }
+    package func sealAndCommit(_ content: CommitMachine.Content, with permit: VersionPermit)
+        async throws
+    {
+        try await closeLastShard { .closeLastShardOfEdit($0, permit.completing(content)) }
         try await request(.seal)
-        try await commit(content)
+        try await commit(content, with: permit)
     }
 
     /// Completes a sealed upload that creates no pin.

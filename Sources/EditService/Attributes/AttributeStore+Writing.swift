@@ -69,7 +69,7 @@ extension AttributeStore {
     /// have taken hours, begins without them.
     ///
     /// - Parameter commit: Receives `nil` for an edit that changes neither the root nor an attribute.
-    package func adding<Result>(
+    func adding<Result>(
         _ given: NewVersion, commit: (AttributeChange?) async throws -> Result
     ) async throws -> Result {
         var version = given
@@ -102,7 +102,7 @@ extension AttributeStore {
     /// - Parameters:
     ///   - describe: Receives the newest version.
     ///   - commit: Receives `nil` if the command needs no attributes. It may be called again.
-    package func adding<Result>(
+    func adding<Result>(
         _ root: CID, to destination: EditDestination,
         describe: (Claim?) async throws -> NewVersion?,
         commit: (AttributeChange?) async throws -> Result

@@ -11,7 +11,7 @@ extension DraftReader {
     /// For a root that replaces the whole content of a dataset.
     ///
     /// - Parameter content: Opens the root.
-    package func checkNoObjectHides(
+    func checkNoObjectHides(
         _ root: CID, addedWith options: UploadOptions, content: () async throws -> DatasetReader
     ) async throws {
         guard try await peer.driver.read({ $0.addsNewestVersion(with: options) }) else {

@@ -44,6 +44,8 @@ package final class DatasetEditor: Sendable {
         self.drafts = drafts
     }
 
+    package var publisher: VersionPublisher { VersionPublisher(drafts.reader) }
+
     // MARK: Operations
 
     /// Makes the root of a payload the entry at a path. A directory merges with an existing one.

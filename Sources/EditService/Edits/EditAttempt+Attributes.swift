@@ -16,12 +16,21 @@ extension EditAttempt {
         _ content: CommitMachine.Content, of sealed: SealedUpload?, in builder: LayerBuilder,
         over held: DatasetReader, reading blocks: OverlaidBlocks
     ) async throws {
-        func propose(_ change: AttributeChange?) async throws {
-            var content = content
-            content.attributes = change
-            guard sealed == nil else { return try await builder.writer.commit(content) }
-            try await builder.writer.sealAndCommit(content)
+        try await editor.publisher.publish(self, reading: editor.tree(blocks)) {
+            try await newVersion(
+                with: content, of: sealed, in: builder, over: held, reading: blocks)
+        } propose: { permit in
+            guard sealed == nil else {
+                return try await builder.writer.commit(content, with: permit)
+            }
+            try await builder.writer.sealAndCommit(content, with: permit)
         }
+    }
+
+    private func newVersion(
+        with content: CommitMachine.Content, of sealed: SealedUpload?, in builder: LayerBuilder,
+        over held: DatasetReader, reading blocks: OverlaidBlocks
+    ) async throws -> NewVersion? {
         let (isRepeated, previous) = try await editor.peer.driver.read { [basis] state in
             (
                 state.repeatedClaim(on: content.root, by: basis.options) != nil,
@@ -29,7 +38,7 @@ extension EditAttempt {
             )
         }
         let copy = copy(in: previous)
-        guard !isRepeated || copy != nil || !runs.isEmpty else { return try await propose(nil) }
+        guard !isRepeated || copy != nil || !runs.isEmpty else { return nil }
         var attempted = destination
         attempted.options = basis.options
         var stored = held
@@ -42,7 +51,7 @@ extension EditAttempt {
         (version.copy, version.isAmendment) = (copy, isRepeated)
         let tree = editor.tree(blocks)
         if !runs.isEmpty { version.committed = { edit.selection(tree.changes(inRuns: runs)) } }
-        try await editor.drafts.reader.attributes.adding(version, commit: propose)
+        return version
     }
 
     private func copy(in previous: Claim?) -> NewVersion.Copy? {

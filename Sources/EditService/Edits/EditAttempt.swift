@@ -173,7 +173,6 @@ struct EditAttempt {
         }
         if sharesLayers { try await restoreNodes(of: lost, from: held, in: builder) }
         let totals = try await baseTotals(reading: blocks)
-        try await checkNotHidden(reading: editor.tree(blocks))
         let sealsWithCommit = try await isSmall ? builder.isSmall(isStacked: sharesLayers) : false
         if builder.writer.shardCount == 0, isSpare { throw NothingToStore() }
         let sealed = sealsWithCommit ? nil : try await builder.seal(root: result.root.cid)

@@ -138,7 +138,8 @@ package final class APIService: Sendable {
         adding routes: [Route], fetch: @escaping @Sendable (APICall) async throws -> Response?
     ) -> APIResponder {
         let pins = PinRoutes(
-            editor: listenerServices.editor, maker: maker, resolver: resolver, fetch: fetch)
+            editor: listenerServices.editor, publisher: maker.editor.publisher, resolver: resolver,
+            fetch: fetch)
         var responder = partialResponder
         responder.table = RouteTable(responder.table.routes + pins.routes + routes)
         return responder

@@ -21,13 +21,11 @@ extension PinRoutes {
         if let shown = Claim.displayed(among: claims) {
             try Permission.change.check(
                 token, name: change.name ?? shown.options.name, owner: shown.owner)
-            if let name = change.name, name != shown.options.name {
-                try await maker.checkNoObjectHides(shown, movedTo: name)
-            }
             let mayRemove = Permission.remove.isGranted(to: token, on: shown)
+            let command = try await publisher.update(of: claims, with: change, mayRemove: mayRemove)
             try await editor.perform(
-                .updateClaims(claims.map(\.id), change, mayRemove: mayRemove), changing: claims,
-                by: caller, charging: { $0.charges(ofUpdating: claims, with: change) })
+                command, changing: claims, by: caller,
+                charging: { $0.charges(ofUpdating: claims, with: change) })
             return try await document(of: root, as: shown.id, seenBy: token)
         }
         // The command for a whole root would change the caller's other claims, or give it a plain pin.

@@ -1,11 +1,11 @@
 import ClusterCore
+import EditService
 import HTTPTypes
 import Hummingbird
 import IngestAPI
 import Multiformats
 import PeerRuntime
 import Pinset
-import UploadService
 
 extension HTTPField.Name {
     /// Whether `POST /pins/{root}` undid a removal.
@@ -19,7 +19,7 @@ extension HTTPField.Name {
 /// A name addresses one version. A CID addresses the claims on that root that the caller may change.
 struct PinRoutes: Sendable {
     let editor: ClaimEditor
-    let maker: UploadMaker
+    let publisher: VersionPublisher
     let resolver: RootResolver
     /// Queues a fetch if the request has `fetch=true`; otherwise returns `nil`.
     let fetch: @Sendable (APICall) async throws -> Response?

@@ -25,15 +25,15 @@ struct ReplacementGuard {
     private let options: UploadOptions
     private let target: UploadTarget?
     private let isPiped: Bool
+    private let mayReplaceAnything: Bool
 
-    /// `nil` if the upload may replace anything.
-    init?(
+    init(
         _ parameters: AddParameters, _ options: UploadOptions, editor: DatasetEditor,
         driver: any ReplicatedState
     ) {
         // A mirror repeats the history of another cluster, with the dates of its versions.
         let isCopy = parameters.pin.version.createdAt != nil
-        guard !parameters.replaces, !isCopy, !options.name.isEmpty else { return nil }
+        mayReplaceAnything = parameters.replaces || isCopy || options.name.isEmpty
         self.editor = editor
         self.driver = driver
         self.options = options
@@ -43,6 +43,7 @@ struct ReplacementGuard {
 
     /// - Throws: `WouldReplace`.
     func check(_ source: Source) async throws {
+        if mayReplaceAnything { return }
         guard let target else { return try await checkNewVersion(source) }
         // Directories merge, and a file never replaces one, so only a pipe can remove content.
         guard isPiped, let names = source.emptyFile else { return }

@@ -55,7 +55,7 @@ struct StackedDataset {
         )
         content.reusedByteCount = 1000 * files.count { !stored.contains($0) }
         if options.base != nil { content.composition = Composition(sharesLayers: sharesLayers) }
-        try await layer.writer.commit(content)
+        try await layer.writer.commit(content, with: VersionPermit(attributes: nil))
         return root
     }
 
