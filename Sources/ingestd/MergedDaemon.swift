@@ -39,7 +39,8 @@ struct MergedDaemon {
                     + disks.sorted().joined(separator: " "))
         }
         let count = state.allOpenUploads.count {
-            $0.options.coordinator == peer && $0.options.purpose == .content && !$0.options.isSpare
+            $0.options.coordinator == peer && $0.options.purpose == .content
+                && $0.options.role != .spare
         }
         if count > 0 { notes.append("\(count) uploads that were open on that daemon are aborted") }
     }

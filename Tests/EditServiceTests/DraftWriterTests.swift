@@ -262,7 +262,9 @@ import Testing
 }
 
 extension PinsetState {
-    fileprivate var busyUploads: [UploadRecord] { allOpenUploads.filter { !$0.options.isSpare } }
+    fileprivate var busyUploads: [UploadRecord] {
+        allOpenUploads.filter { $0.options.role != .spare }
+    }
 }
 
 extension StandalonePeer {

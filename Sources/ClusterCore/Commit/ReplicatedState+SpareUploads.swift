@@ -35,7 +35,7 @@ extension ReplicatedState {
     package func awaitSpareUploads(of peers: Set<PeerID>) async throws {
         try await awaitExpiry { state in
             !state.allOpenUploads.contains {
-                $0.options.isSpare && peers.contains($0.options.coordinator)
+                $0.options.role == .spare && peers.contains($0.options.coordinator)
             }
         }
     }

@@ -379,7 +379,7 @@ extension EditDestination {
         layer.request = ClaimRequest()
         // Like that of a batch, the upload is not listed and soon forgotten.
         layer.request?.draft = DraftID.attributes
-        layer.request?.isBatch = true
+        layer.request?.isUnlisted = true
         layer.request?.isRemoval = freesSpace
         return EditDestination(
             options: layer, intent: nil, quotaByteCount: freesSpace ? nil : quotaByteCount)

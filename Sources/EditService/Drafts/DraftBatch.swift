@@ -146,7 +146,7 @@ final class DraftBatch {
             return given
         }
         var batch = destination
-        batch.options.request?.isBatch = true
+        batch.options.request?.isUnlisted = true
         batch.options.sources = payloads.compactMap(\.upload?.upload)
         batch.options.expectedByteCount =
             payloads.reduce(check.changeCount * DraftMerge.changeByteCount) {

@@ -33,7 +33,7 @@ struct ImportEnvironment: Sendable {
         (write.pin.version.message, write.pin.version.expectedVersion) = ("", nil)
         var destination = try await maker.destination(for: write, by: token)
         // No client knows these uploads.
-        destination.options.request?.isBatch = true
+        destination.options.request?.isUnlisted = true
         return destination
     }
 

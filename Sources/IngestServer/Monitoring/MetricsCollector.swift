@@ -52,7 +52,7 @@ struct MetricsCollector: Sendable {
         metrics.set(.appliedIndex, Int(clamping: state.appliedIndex.rawValue))
         // As in GET /uploads, index, compaction and spare uploads are internal.
         let uploads = state.allOpenUploads.filter(\.isWritable).map(\.options).filter {
-            $0.purpose != .index && $0.purpose != .compaction && !$0.isSpare
+            $0.purpose != .index && $0.purpose != .compaction && $0.role != .spare
         }
         metrics.set(.openUploads, uploads.count { $0.coordinator == localID })
         for name in ["up", "draining", "down"] {

@@ -51,7 +51,7 @@ struct SafeToStopRoute: Sendable {
             return state.isProgressing(upload) && !activities.isIdle(upload)
                 && stopped.contains(options.coordinator) && options.purpose != .index
                 && options.purpose != .compaction
-                && !(options.isSpare && offline.contains(options.coordinator))
+                && !(options.role == .spare && offline.contains(options.coordinator))
         }
         let uploads = state.allOpenUploads.count {
             $0.leader == nil

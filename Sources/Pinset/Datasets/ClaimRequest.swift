@@ -26,8 +26,8 @@ package struct ClaimRequest: Equatable, Sendable {
     package var draft: String?
     /// The upload's sources are the first writes of `draft`, which its commit removes.
     package var commitsDraft = false
-    /// The upload joins requests to a draft, and no client knows its ID.
-    package var isBatch = false
+    /// No client knows the upload's ID. `UploadOptions.role` says what it is for.
+    package var isUnlisted = false
     /// The dataset that the name meant when the write began. The write follows it through renames,
     /// and fails once it is removed. Needs cluster version 4.
     package var dataset: DatasetID?

@@ -238,7 +238,7 @@ extension PinsetState {
         (options.base, options.sources) = (nil, [])
         options.expectedByteCount = nil
         // The record of a batch is forgotten much earlier than that of a client's upload.
-        options.request?.isBatch = false
+        options.request?.isUnlisted = false
         uploadTable.open(
             UploadRecord(
                 id: request.upload, options: options, openedAt: logTime, openedIndex: appliedIndex))

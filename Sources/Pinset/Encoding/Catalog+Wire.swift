@@ -61,7 +61,7 @@ extension ClaimRequest: WireValue {
         fields.put("inheritsAllocations", flag: inheritsAllocations)
         fields.put("draft", optional: draft)
         fields.put("commitsDraft", flag: commitsDraft)
-        fields.put("isBatch", flag: isBatch)
+        fields.put("isBatch", flag: isUnlisted)
         fields.put("dataset", optional: dataset)
         fields.put("isRemoval", flag: isRemoval)
         fields.put("isEdit", flag: isEdit)
@@ -89,7 +89,7 @@ extension ClaimRequest: WireValue {
         inheritsAllocations = try fields.takeOptional("inheritsAllocations") ?? false
         draft = try fields.takeOptional("draft")
         commitsDraft = try fields.takeOptional("commitsDraft") ?? false
-        isBatch = try fields.takeOptional("isBatch") ?? false
+        isUnlisted = try fields.takeOptional("isBatch") ?? false
         dataset = try fields.takeOptional("dataset")
         isRemoval = try fields.takeOptional("isRemoval") ?? false
         isEdit = try fields.takeOptional("isEdit") ?? false

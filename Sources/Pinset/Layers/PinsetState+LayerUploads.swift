@@ -23,7 +23,11 @@ extension UploadOptions {
 extension PinsetState {
     /// A read keeps only the shards, so it does not prevent their replacement.
     func uploadUnlessRead(_ id: UploadID) -> UploadRecord? {
-        uploads[id].flatMap { rules.replacesLayersInUse && $0.options.isForReading ? nil : $0 }
+        guard let upload = uploads[id] else { return nil }
+        switch upload.options.role {
+        case .readHold, .spare: return rules.replacesLayersInUse ? nil : upload
+        case .requested, .draftWrite: return upload
+        }
     }
 
     /// The open uploads that are one of these layers or hold one, ascending.

@@ -100,15 +100,12 @@ extension PinsetState {
 }
 
 extension UploadOptions {
-    /// For an upload that stores nothing, and keeps the shards of a layout or a draft write while
-    /// they are read. Like that of a batch, it is not listed and soon forgotten.
+    /// For an upload with the role `readHold`.
     package init(reading source: UploadID, on peer: PeerID) throws {
         self.init(
             name: "", policy: try AllocationPolicy(), shardLimitByteCount: nil, coordinator: peer)
         sources = [source]
         request = ClaimRequest()
-        request?.isBatch = true
+        request?.isUnlisted = true
     }
-
-    var isForReading: Bool { name.isEmpty && request?.isBatch == true }
 }

@@ -14,7 +14,8 @@ extension PinsetState {
     /// The open uploads that hold a reservation, except spare ones.
     package var reservingUploadCount: Int {
         openUploads.count { id in
-            manifests[id]?.reservedNumbers.isEmpty == false && uploads[id]?.options.isSpare == false
+            manifests[id]?.reservedNumbers.isEmpty == false
+                && uploads[id].map { $0.options.role != .spare } == true
         }
     }
 

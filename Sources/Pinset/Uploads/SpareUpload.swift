@@ -16,12 +16,10 @@ package struct SpareUpload: Equatable, Sendable {
 }
 
 extension UploadOptions {
-    /// A spare upload is a batch without a draft and without anything to hold.
-    package var isSpare: Bool { request?.isBatch == true && request?.draft == nil && !reusesShards }
-
     /// Whether a write with these options can take over a spare upload. Its manifest stays the same.
     package func mayAdopt(_ spare: UploadOptions) -> Bool {
-        mayUseSpare && spare.isSpare && policy == spare.policy && coordinator == spare.coordinator
+        mayUseSpare && spare.role == .spare && policy == spare.policy
+            && coordinator == spare.coordinator
     }
 
     /// A spare upload does not hold the base, so only an edit can have one: it can start over.
@@ -38,7 +36,7 @@ extension PinsetState {
     /// The spare uploads that have a reservation on one of these holders.
     package func spareUploads(on holders: Set<PeerID>) -> [UploadRecord] {
         allOpenUploads.filter { upload in
-            upload.options.isSpare
+            upload.options.role == .spare
                 && reservations(of: upload.id).contains { !holders.isDisjoint(with: $0.peers) }
         }
     }
@@ -52,7 +50,7 @@ extension PinsetState {
             name: "", policy: other.policy, shardLimitByteCount: other.shardLimitByteCount,
             coordinator: other.coordinator)
         options.request = ClaimRequest()
-        options.request?.isBatch = true
+        options.request?.isUnlisted = true
         options.request?.refusesWeakerPlacement =
             clusterVersion >= 10 && other.request?.refusesWeakerPlacement == true
         return options

@@ -183,7 +183,7 @@ package struct UploadRecord: Equatable, Sendable {
     /// Indexes, compactions and the batches of drafts appear in no listing or metric.
     package var isInternal: Bool {
         options.purpose == .index || options.purpose == .compaction
-            || options.request?.isBatch == true
+            || options.role != .requested
     }
 
     /// `nil` while it is open, and for an internal upload, a stream or one that was continued.

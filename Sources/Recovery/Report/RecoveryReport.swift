@@ -201,7 +201,7 @@ struct RecoveryReport {
 
     private var uploadLines: [String] {
         (previous?.allOpenUploads ?? []).filter {
-            $0.options.purpose == .content && !$0.options.isSpare && $0.successor == nil
+            $0.options.purpose == .content && $0.options.role != .spare && $0.successor == nil
                 && !state.knows($0.id)
         }.map {
             "lost upload \($0.id)\(Self.quoted($0.options.name)): it cannot be resumed"

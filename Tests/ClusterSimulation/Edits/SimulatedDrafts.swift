@@ -159,7 +159,7 @@ final class SimulatedDrafts: Adapter {
                 run.node
             ]
         var options = given
-        options.request?.isBatch = true
+        options.request?.isUnlisted = true
         (options.sources, options.expectedByteCount) = (absorbed.map(\.upload), blocks.byteCount)
         let plan = adapt(CommitMachine.Plan(upload: world.makeUploadID(), options: options))
         let layer = SimulatedWriter(plan, in: daemon)

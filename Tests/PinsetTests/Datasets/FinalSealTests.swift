@@ -16,7 +16,7 @@ struct FinalSealTests {
             cluster.finalSeal(
                 "a", of: first, .init(completion: Self.write(first), successor: Self.spare)))
         try cluster.check()
-        #expect(cluster.state.allOpenUploads.map(\.options.isSpare) == [true])
+        #expect(cluster.state.allOpenUploads.map(\.options.role == .spare) == [true])
         #expect(cluster.state.openUploadCount == 0)
         #expect(cluster.state.clientUploads { $0.owner == "alice" }.isEmpty)
         let next = Self.spare.id
@@ -161,7 +161,7 @@ extension DatasetCluster {
         (options.owner, options.shardLimitByteCount) = ("alice", 1 << 20)
         options.request = ClaimRequest()
         options.request?.draft = "draft"
-        options.request?.isBatch = true
+        options.request?.isUnlisted = true
         try run(.catalog(.openAndReserve(id, options, byteCount: 101_000)))
         return id
     }
