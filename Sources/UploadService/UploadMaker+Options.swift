@@ -101,7 +101,7 @@ extension UploadMaker {
         request.isEdit = parameters.target != nil
         request.refusesWeakerPlacement = refusesWeakerPlacement
         request.keepsNamesUnique = !pin.name.isEmpty && names.requiresUniqueNames
-        request.keepsRedundancy = !mayLower && pin.setsPolicy && state.clusterVersion >= 10
+        request.keepsRedundancy = !mayLower && pin.setsPolicy && state.refusesLowering
         options.request = request
         options = state.bindingDataset(options)
         if request.keepsRedundancy { try state.checkKeepsRedundancy(writingWith: options) }

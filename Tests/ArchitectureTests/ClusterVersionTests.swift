@@ -12,6 +12,17 @@ struct ClusterVersionTests {
         }
     }
 
+    @Test func theRulesOfServedVersionsHaveNames() throws {
+        let comparison = /[cC]lusterVersion\W*\s[<>=!]=?\s\d/
+        for target in try Sources.targets() {
+            for (file, text) in try Sources.files(of: target)
+            where file != "PinsetState+VersionRules.swift" {
+                let found = text.firstMatch(of: comparison)?.output
+                #expect(found == nil, "\(target)/\(file) compares the cluster version")
+            }
+        }
+    }
+
     @Test func onlyCodeThatReadsStoredStatesConsultsReplayRules() throws {
         let rules = try Sources.text(of: "Sources/Pinset/ReplayRules.swift")
         let names = rules.matches(of: /package var (\w+): Bool/).map(\.1)

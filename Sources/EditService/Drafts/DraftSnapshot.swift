@@ -79,7 +79,7 @@ package struct DraftSnapshot: Sendable {
             let id = dataset.map { DraftID(dataset: $0.id, name: address.name) }
             draft = id.flatMap(state.draft)
             recordsBases =
-                state.clusterVersion >= 10 && address.name != DraftID.objects
+                state.recordsDraftHistory && address.name != DraftID.objects
                 && !address.name.hasPrefix(".")
             root = id.flatMap(state.record(beneath:))?.root
             layers = id.map { state.indexedLayers(of: $0, with: nil) } ?? []

@@ -28,7 +28,7 @@ extension CatalogRoutes {
                 } catch {
                     throw CommandRefused(refusal: error)
                 }
-                return state.clusterVersion >= 10 ? .requiring(condition, command) : command
+                return state.hasConditionalRemovals ? .requiring(condition, command) : command
             }
             try await editor.performRemoval([.catalog(guarded)], of: claims)
         } catch let error as CommandRefused {

@@ -177,7 +177,7 @@ package struct CatalogRoutes: Sendable {
         if call.token?.mayLowerRedundancy == false,
             change.pin.setsRedundancy || change.pin.allocations != nil
         {
-            change.keepsRedundancy = try await driver.read { $0.clusterVersion >= 10 }
+            change.keepsRedundancy = try await driver.read { $0.refusesLowering }
         }
         change.shardLimitByteCount = parameters.shardByteLimit
         change.compresses = parameters.compress

@@ -55,7 +55,7 @@ struct TokenRoutes: Sendable {
         }
         // Before cluster version 10, the state can take a token without a quota for its removal.
         let keptQuota = try await driver.read {
-            $0.clusterVersion < 10 ? $0.owner(named: parameters.name)?.quotaByteCount : nil
+            $0.removesQuotasExplicitly ? nil : $0.owner(named: parameters.name)?.quotaByteCount
         }
         let secret = Self.makeSecret()
         var token = TokenRecord(

@@ -35,7 +35,7 @@ extension PinsetState {
 
     /// Fewer allowed peers can cost a host or a zone, although the redundancy is the same.
     private func isLowered(_ old: AllocationPolicy, by new: AllocationPolicy) -> Bool {
-        guard clusterVersion >= 10, new != old else { return false }
+        guard refusesLowering, new != old else { return false }
         let before = spread.restricted(to: old.userAllocations)
         let after = spread.restricted(to: new.userAllocations)
         return !after.isAtLeastAsStrong(new.redundancy, as: old.redundancy)

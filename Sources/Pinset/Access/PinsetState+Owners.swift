@@ -62,7 +62,7 @@ extension PinsetState {
         let isInUse =
             record.hasLostTokens
             || record.tokens.contains { tokens[$0]?.isValid(at: logTime) == true }
-        let removesQuota = clusterVersion >= 10 ? token.removesQuota : !isInUse
+        let removesQuota = removesQuotasExplicitly ? token.removesQuota : !isInUse
         if token.quotaByteCount != nil || removesQuota && record.quotaByteCount != nil {
             record.quotaByteCount = token.quotaByteCount
             if rules.recordsChangePositions { record.quotaPosition = appliedIndex }

@@ -10,8 +10,8 @@ extension PinsetState {
     {
         guard let period = automaticCommitPeriod(of: draft) else { return false }
         if now.time(since: draft.updatedAt) >= period { return true }
-        // Before that version, a draft does not record when its remaining writes began.
-        guard clusterVersion >= 10 else { return false }
+        // Otherwise a draft does not record when its remaining writes began.
+        guard recordsDraftHistory else { return false }
         // The last period is left for the commit itself.
         let limit = period * (Self.automaticCommitPeriodLimit - 1)
         return now.time(since: draft.pendingSince) >= max(period, limit - interval)

@@ -161,7 +161,7 @@ extension PinsetState {
             throw .catalog(.draftChanged)
         }
         // A write that stayed behind in a temporary draft would expire, although it has succeeded.
-        if clusterVersion >= 10, let draft = draft(writtenWith: upload.options), draft.isTemporary,
+        if recordsDraftHistory, let draft = draft(writtenWith: upload.options), draft.isTemporary,
             writes.count < draft.writes.count
         {
             throw .catalog(.draftChanged)
@@ -183,7 +183,7 @@ extension PinsetState {
             return
         }
         draft.writes.removeAll { options.sources.contains($0.id) }
-        if clusterVersion >= 10, let root = claim(result.claim)?.root {
+        if recordsDraftHistory, let root = claim(result.claim)?.root {
             draft.lastCommit = Draft.PartialCommit(root: root, time: logTime)
         }
         save(draft)

@@ -18,8 +18,6 @@ extension PinsetState {
             in: failureDomain)
     }
 
-    var choosesRedundancy: Bool { clusterVersion >= 10 }
-
     /// The redundancy of new data for which no request or setting names one.
     package func automaticRedundancy(on allocations: [PeerID]) -> Redundancy {
         choosesRedundancy ? automaticChoice(on: allocations).redundancy : .unprotected

@@ -5,9 +5,6 @@ import ShardPlanner
 extension PinsetState {
     package var ranking: Ranking { rules.enforcesGuard ? .tolerance : .crowding }
 
-    /// Whether the guard also covers the merges of drafts, and each shard of a replaced layout.
-    var guardsFiles: Bool { clusterVersion >= 10 }
-
     /// The shard that a file is a replica or a fragment of.
     func shard(of file: ShardRecord) -> ShardRecord {
         file.fragmentOf.flatMap { shards[$0.shard] } ?? file

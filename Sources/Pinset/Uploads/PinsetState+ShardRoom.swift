@@ -8,9 +8,6 @@ extension PinsetState {
             && options.request?.setsShardLimit == false && reserveAccess(of: options) == .none
     }
 
-    /// Whether all holders keep a partial file when its connection breaks.
-    package var continuesStreams: Bool { clusterVersion >= 11 }
-
     /// The open uploads that hold a reservation, except spare ones.
     package var reservingUploadCount: Int {
         openUploads.count { id in

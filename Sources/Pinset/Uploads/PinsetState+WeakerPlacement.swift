@@ -12,7 +12,7 @@ extension PinsetState {
             policy, shardByteCount: request.shardByteCount, in: failureDomain, by: ranking)
         let candidates = capacities.filter { !request.excluding.contains($0.peer) }
         guard var best = demand.expectedTolerance(on: candidates) else { return }
-        if clusterVersion >= 10 {
+        if refinesWeakerPlacement {
             // Holders that were chosen during an outage may allow no better placement, whatever the
             // free space. Repair spreads such a shard.
             let kept = request.keeping.compactMap { peers[$0]?.site }

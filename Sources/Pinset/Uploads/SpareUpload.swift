@@ -52,7 +52,7 @@ extension PinsetState {
         options.request = ClaimRequest()
         options.request?.isUnlisted = true
         options.request?.refusesWeakerPlacement =
-            clusterVersion >= 10 && other.request?.refusesWeakerPlacement == true
+            refinesWeakerPlacement && other.request?.refusesWeakerPlacement == true
         return options
     }
 
