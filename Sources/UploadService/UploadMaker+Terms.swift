@@ -3,16 +3,6 @@ import PeerRuntime
 import Pinset
 import ShardPlanner
 
-/// The dataset of a group has been removed or transferred.
-///
-/// After the usual `pin-not-found`, the client of release 0.7.0 would start over and create the
-/// dataset again. After a conflict, it aborts its group and fails.
-struct GroupDatasetGone: CodedError {
-    let description: String
-
-    var errorCode: ErrorCode { .versionConflict }
-}
-
 /// Streams and successors inherit the dataset, the policy and the admission of their group (RFC 0046).
 extension UploadMaker {
     /// Refuses a new upload while there is no room for one, but lets one in progress continue.
@@ -30,16 +20,11 @@ extension UploadMaker {
         }
         var bound = parameters
         bound.terms.dataset = parameters.datasetID ?? terms.request?.dataset?.rawValue
-        do {
-            let (own, token) = try await admit(bound, author: author)
-            let options = try await peer.driver.read(.applied) {
-                Self.inheriting(terms, in: own, requested: parameters, state: $0)
-            }
-            return (options, token)
-        } catch let error as CommandRefused {
-            guard case .catalog(.datasetGone) = error.refusal else { throw error }
-            throw GroupDatasetGone(description: "\(error.refusal)")
+        let (own, token) = try await admit(bound, author: author)
+        let options = try await peer.driver.read(.applied) {
+            Self.inheriting(terms, in: own, requested: parameters, state: $0)
         }
+        return (options, token)
     }
 
     /// The options of an open upload, unless the request has another destination or asks for new terms.

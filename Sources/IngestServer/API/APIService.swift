@@ -114,7 +114,7 @@ package final class APIService: Sendable {
             Self.clusterRoutes(of: peer, views: views, scrubber: scrubber, shards: reader.shards),
             CompactionRoutes(compactor: compactor).routes,
             TokenRoutes(
-                driver: driver, liveness: peer.liveness, versions: peer.versions,
+                driver: driver, versions: peer.versions,
                 revoked: peer.revokedTokens, facts: peer.reconciler.facts,
                 isAuthenticationEnabled: access != nil
             ).routes,

@@ -11,7 +11,6 @@ struct TokenRoutes: Sendable {
     private static let tokenByteCount = 24
 
     let driver: any ReplicatedState
-    let liveness: LivenessMonitor
     let versions: VersionGate
     let revoked: RevokedTokens
     let facts: FactRecorder
@@ -36,7 +35,6 @@ struct TokenRoutes: Sendable {
     private func addToken(_ query: [QueryItem]) async throws -> TokenDocument {
         let parameters = try TokenParameters(parsing: query, now: .now)
         try checkAuthentication()
-        try await checkVersions()
         let scopes = try parameters.scopes.map { name in
             guard let scope = AccessScope(rawValue: name) else {
                 let known = AccessScope.allCases.map(\.rawValue).joined(separator: ", ")
@@ -106,28 +104,6 @@ struct TokenRoutes: Sendable {
                 "authentication is disabled; save the output of `ingestd secret` in a file, set "
                     + "api.token-file to it, and restart the daemon. That secret is the admin token"
             )
-        }
-    }
-
-    /// An earlier program would stop at the command. It shows no headroom.
-    private func checkVersions() async throws {
-        let begin = ContinuousClock.now
-        while true {
-            let signs = liveness.lifeSigns
-            let other = try await driver.read { state in
-                state.members.first {
-                    $0.status == .up && signs[$0.peer]?.headroomByteCount == nil
-                }
-            }
-            guard let other else { return }
-            // Who has just started has not seen the others yet.
-            guard .now - begin < .seconds(5) else {
-                throw Problem(
-                    .conflict,
-                    "server \(other.peer) runs an earlier version without cluster-wide tokens; upgrade all servers first"
-                )
-            }
-            try await Task.sleep(for: .milliseconds(200))
         }
     }
 
