@@ -55,7 +55,12 @@ let package = Package(
             name: "Unpacking",
             dependencies: ["CZlib", "Importer", "Spill", "SystemCodecs", "Zstandard"]),
         .target(name: "ShardPlanner", dependencies: ["Multiformats"]),
-        .target(name: "Pinset", dependencies: ["Multiformats", "ShardPlanner"]),
+        .target(
+            name: "Pinset",
+            dependencies: [
+                "Multiformats", "ShardPlanner",
+                .product(name: "Algorithms", package: "swift-algorithms"),
+            ]),
         .target(
             name: "PosixIO",
             dependencies: [

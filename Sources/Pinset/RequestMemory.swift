@@ -1,3 +1,4 @@
+import Algorithms
 import Multiformats
 
 /// The last requests with their outcomes, so that a retry is answered instead of applied again.
@@ -60,7 +61,7 @@ struct RequestMemory: Sendable {
         guard first < offsets.count, logIndex >= self.logIndex(atOffset: offsets[first]) else {
             return nil
         }
-        let place = offsets.partitionPoint { self.logIndex(atOffset: $0) < logIndex }
+        let place = offsets.partitioningIndex { self.logIndex(atOffset: $0) >= logIndex }
         guard place < offsets.count else { return nil }
         let entry = entry(atPlace: place)
         return entry.logIndex == logIndex ? entry : nil

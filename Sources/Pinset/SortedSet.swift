@@ -1,3 +1,5 @@
+import Algorithms
+
 /// An ordered set, stored in short runs so that an insertion moves a bounded number of elements.
 struct SortedSet<Element: Comparable & Sendable>: Sequence, Sendable {
     struct Iterator: IteratorProtocol, Sequence {
@@ -36,8 +38,8 @@ struct SortedSet<Element: Comparable & Sendable>: Sequence, Sendable {
 
     /// The elements after a prefix. `isSkipped` must hold for that prefix only.
     func elements(skipping isSkipped: (Element) -> Bool) -> Iterator {
-        let run = runs.partitionPoint { isSkipped($0[$0.count - 1]) }
-        let offset = run < runs.count ? runs[run].partitionPoint { isSkipped($0) } : 0
+        let run = runs.partitioningIndex { !isSkipped($0[$0.count - 1]) }
+        let offset = run < runs.count ? runs[run].partitioningIndex { !isSkipped($0) } : 0
         return Iterator(runs: runs, run: run, offset: offset)
     }
 
@@ -77,8 +79,8 @@ struct SortedSet<Element: Comparable & Sendable>: Sequence, Sendable {
     }
 
     private func position(of element: Element) -> (run: Int, offset: Int, isPresent: Bool) {
-        let run = Swift.min(runs.partitionPoint { $0[$0.count - 1] < element }, runs.count - 1)
-        let offset = runs[run].partitionPoint { $0 < element }
+        let run = Swift.min(runs.partitioningIndex { $0[$0.count - 1] >= element }, runs.count - 1)
+        let offset = runs[run].partitioningIndex { $0 >= element }
         return (run, offset, offset < runs[run].count && runs[run][offset] == element)
     }
 }

@@ -16,7 +16,7 @@ struct ImportTests {
             "CLibcrypto", "CSHA256", "CZlib", "IngestAPI", "Multiformats", "PathAttributes",
         ],
         "ShardPlanner": ["Multiformats"],
-        "Pinset": ["Multiformats", "ShardPlanner"],
+        "Pinset": ["Algorithms", "Multiformats", "ShardPlanner"],
     ]
 
     @Test(arguments: allowed.keys.sorted())

@@ -4,6 +4,7 @@ import Hummingbird
 import Importer
 import IngestAPI
 import NIOCore
+import S3Protocol
 import UploadService
 
 extension HTTPField.Name {
@@ -135,8 +136,7 @@ enum UploadDialect {
             fields[.tusResumable] = Self.tusVersion
             if progress.length == nil { fields[.uploadDeferLength] = "1" }
             fields[.uploadMetadata] = progress.metadata
-            fields[.uploadExpires] = Self.httpDate(
-                Date(timeIntervalSinceNow: Double(lease)))
+            fields[.uploadExpires] = WallTime(seconds: WallTime.now.seconds + Int64(lease)).httpDate
         }
         return fields
     }
@@ -179,14 +179,6 @@ enum UploadDialect {
     }
 
     static func limitText(_ lease: Int64) -> String { "min-size=0, max-age=\(lease)" }
-
-    private static func httpDate(_ date: Date) -> String {
-        let format = DateFormatter()
-        format.locale = Locale(identifier: "en_US_POSIX")
-        format.timeZone = TimeZone(identifier: "GMT")
-        format.dateFormat = "EEE, dd MMM yyyy HH:mm:ss 'GMT'"
-        return format.string(from: date)
-    }
 
     // MARK: - Requests
 

@@ -1,3 +1,4 @@
+import Algorithms
 import Multiformats
 import ShardPlanner
 
@@ -186,7 +187,7 @@ struct Catalog: Sendable {
     }
 
     private mutating func addToRoot(_ claim: Claim) {
-        let position = claimsOfRoot[claim.root]?.partitionPoint { $0 < claim.id } ?? 0
+        let position = claimsOfRoot[claim.root]?.partitioningIndex { $0 >= claim.id } ?? 0
         claimsOfRoot[claim.root, default: []].insert(claim.id, at: position)
         guard let ids = claimsOfRoot[claim.root], ids.count > CrowdedRoot.threshold else { return }
         for added in crowdedRoots[claim.root] == nil ? ids.compactMap({ claims[$0] }) : [claim] {
@@ -195,7 +196,7 @@ struct Catalog: Sendable {
     }
 
     private mutating func removeFromRoot(_ claim: Claim) {
-        let position = claimsOfRoot[claim.root]?.partitionPoint { $0 < claim.id } ?? 0
+        let position = claimsOfRoot[claim.root]?.partitioningIndex { $0 >= claim.id } ?? 0
         claimsOfRoot[claim.root]?.remove(at: position)
         crowdedRoots[claim.root]?.remove(claim)
         let count = claimsOfRoot[claim.root]?.count ?? 0

@@ -140,17 +140,3 @@ extension PinsetState {
         holderTable.loseFiles(of: peer)
     }
 }
-
-extension Array {
-    /// Index of the first element for which `precedes` is false, in an array where it is true for
-    /// a first part and false for the rest.
-    func partitionPoint(_ precedes: (Element) -> Bool) -> Int {
-        var low = 0
-        var high = count
-        while low < high {
-            let middle = (low + high) / 2
-            if precedes(self[middle]) { low = middle + 1 } else { high = middle }
-        }
-        return low
-    }
-}

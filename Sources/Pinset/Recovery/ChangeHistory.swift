@@ -1,3 +1,4 @@
+import Algorithms
 import Multiformats
 
 /// When commands last changed each setting of a claim or a dataset: a version vector with one log
@@ -33,7 +34,7 @@ package struct ChangeHistory: Equatable, Sendable {
         if positions(of: setting).contains(where: { isReplaced(position, $0) }) { return }
         changes.removeAll { $0.setting == setting && isReplaced($0.position, position) }
         let change = Change(setting: setting, position: position)
-        changes.insert(change, at: changes.partitionPoint { $0 < change })
+        changes.insert(change, at: changes.partitioningIndex { $0 >= change })
     }
 
     package mutating func formUnion(_ other: ChangeHistory) {

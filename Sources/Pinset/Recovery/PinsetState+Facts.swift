@@ -1,3 +1,4 @@
+import Algorithms
 import Multiformats
 
 /// The IDs whose facts the last commands have changed. Never saved.
@@ -22,7 +23,7 @@ extension PinsetState {
     /// The facts that may have changed after a position; `nil` if that is too long ago.
     package func catalogFacts(changedAfter index: LogIndex) -> [Fact]? {
         guard index >= max(recentFacts.start, catalog.loadedIndex) else { return nil }
-        let first = recentFacts.changes.partitionPoint { $0.index <= index }
+        let first = recentFacts.changes.partitioningIndex { $0.index > index }
         return Set(recentFacts.changes[first...].map(\.id)).sorted().map(catalogFact)
     }
 
@@ -30,7 +31,7 @@ extension PinsetState {
     /// tells a recovery that its records are obsolete.
     package func hasEnds(after index: LogIndex) -> Bool {
         guard index >= max(recentFacts.start, catalog.loadedIndex) else { return true }
-        let first = recentFacts.changes.partitionPoint { $0.index <= index }
+        let first = recentFacts.changes.partitioningIndex { $0.index > index }
         return recentFacts.changes[first...].contains {
             let id = DatasetID(rawValue: $0.id)
             return dataset(id) == nil || draftEnds[id] ?? .beforeFirst > index

@@ -1,3 +1,4 @@
+import Algorithms
 import Multiformats
 
 /// From cluster version 4 on, each recovery continues the log in a new *epoch*, which is the high
@@ -21,7 +22,7 @@ struct RecoveryHistory: Equatable, Sendable {
 
     /// The first ID from `id` on that either exists or is known to be deleted.
     func firstDecided(from id: Int) -> Int {
-        let position = undecided.partitionPoint { $0.upperBound < id }
+        let position = undecided.partitioningIndex { $0.upperBound >= id }
         guard position < undecided.count, undecided[position].contains(id) else { return id }
         return firstDecided(from: undecided[position].upperBound + 1)
     }

@@ -1,3 +1,4 @@
+import Algorithms
 import Multiformats
 import ShardPlanner
 
@@ -191,7 +192,7 @@ extension PinsetState {
             peer: receipt.peer, generation: receipt.generation,
             fileByteCount: receipt.fileByteCount)
         placedShards.update(cid) {
-            $0.copies.insert(copy, at: $0.copies.partitionPoint { $0.peer < receipt.peer })
+            $0.copies.insert(copy, at: $0.copies.partitioningIndex { $0.peer >= receipt.peer })
             $0.decision = decision
         }
         effects.peers.insert(receipt.peer)

@@ -1,3 +1,4 @@
+import Algorithms
 import Multiformats
 import ShardPlanner
 
@@ -99,7 +100,7 @@ struct Placement: Hashable, Sendable {
         guard isComplete, !demands.isEmpty else { return .irregular }
         let placed = stored.enumerated().flatMap { number, copies in
             copies.compactMap { copy -> PlacementRule.File? in
-                let index = members.partitionPoint { $0.peer < copy.peer }
+                let index = members.partitioningIndex { $0.peer >= copy.peer }
                 guard index < members.count, members[index].peer == copy.peer else { return nil }
                 return PlacementRule.File(members[index], number: number)
             }

@@ -1,3 +1,4 @@
+import Algorithms
 import Multiformats
 import ShardPlanner
 
@@ -10,7 +11,7 @@ struct HolderTable: Sendable {
     mutating func insert(_ record: PeerRecord) {
         precondition(records[record.peer] == nil, "a holder is inserted once")
         records[record.peer] = record
-        sortedIDs.insert(record.peer, at: sortedIDs.partitionPoint { $0 < record.peer })
+        sortedIDs.insert(record.peer, at: sortedIDs.partitioningIndex { $0 >= record.peer })
         changed.insert(record.peer)
     }
 
