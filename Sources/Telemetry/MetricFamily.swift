@@ -122,7 +122,8 @@ package enum MetricFamily: String, CaseIterable, Sendable {
         case .fsyncDuration: "Duration of fsync calls, excluding those of SQLite and etcd."
         case .transferDuration:
             "Duration of successful shard transfers, by direction: send or receive."
-        case .deliveries: "Replicas and fragments delivered by uploads, by source: stream or spool."
+        case .deliveries:
+            "Replicas and fragments delivered by uploads, by source: stream, spool or holders."
         case .hashedBytes: "Bytes of blocks and fragments hashed with SHA-256."
         case .hashLaneBytes:
             "Bytes that the same hashing steps could have covered with all SIMD lanes in use."

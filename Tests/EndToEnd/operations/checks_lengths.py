@@ -26,7 +26,7 @@ HEADERS = (
     'Accept Accept-Encoding Authorization Cache-Control Content-Encoding Content-MD5 Content-Type Cookie Forwarded '
     'Idempotency-Key If-Match If-Modified-Since If-None-Match If-Range Origin Range Traceparent Upload-Continues '
     'Content-Digest Digest Trailer Upload-Length X-Checksum-Sha256 '
-    'Upload-Blocks Upload-Dataset Upload-Holds-Base Upload-Joins Upload-New-Terms Upload-Renew '
+    'Upload-Blocks Upload-Dataset Upload-Holds-Base Upload-Joins Upload-New-Terms Upload-Renew Upload-Repeatable '
     'Upload-Lease Upload-Metadata X-Forwarded-Prefix X-Request-Id x-amz-copy-source x-amz-copy-source-range '
     'x-amz-meta-a x-amz-object-attributes x-amz-tagging x-amz-trailer').split()
 # Replaced by the long value.
