@@ -122,12 +122,14 @@ package final class ShardWriter {
     package func omitFile() { segments.omitFile() }
 
     /// Appends a block, given as the runs of bytes it consists of.
+    ///
+    /// - Parameter slab: Contains the payload and never changes, so the tap may retain it.
     package func append(
         _ cid: CID, _ prefix: UnsafeRawBufferPointer, _ payload: UnsafeRawBufferPointer,
-        _ suffix: UnsafeRawBufferPointer
+        _ suffix: UnsafeRawBufferPointer, in slab: AlignedBuffer? = nil
     ) async throws {
         let byteCount = prefix.count + payload.count + suffix.count
-        try await appendSection(cid, byteCount, prefix, payload, suffix)
+        try await appendSection(cid, byteCount, prefix, payload, suffix, in: slab)
         blockCount += 1
         payloadByteCount += byteCount
     }
@@ -261,12 +263,18 @@ package final class ShardWriter {
 
     private func appendSection(
         _ cid: CID, _ byteCount: Int, _ prefix: UnsafeRawBufferPointer,
-        _ payload: UnsafeRawBufferPointer, _ suffix: UnsafeRawBufferPointer
+        _ payload: UnsafeRawBufferPointer, _ suffix: UnsafeRawBufferPointer,
+        in slab: AlignedBuffer? = nil
     ) async throws {
         try beginSection(cid, byteCount)
         let sectionByteCount = CARWriter.sectionByteCount(cid, blockByteCount: byteCount)
         head.removeAll(keepingCapacity: true)
         CARWriter.appendSectionHead(cid, blockByteCount: byteCount, to: &head)
+        if let slab, segments.canLend(payload, of: slab) {
+            try await append(head + prefix)
+            try await segments.lend(payload, of: slab)
+            return try await segments.append(suffix)
+        }
         guard sectionByteCount <= segments.room else {
             try await append(head)
             try await segments.append(prefix)
