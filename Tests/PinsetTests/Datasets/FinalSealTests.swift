@@ -16,7 +16,7 @@ struct FinalSealTests {
             cluster.finalSeal(
                 "a", of: first, .init(completion: Self.write(first), successor: Self.spare)))
         try cluster.check()
-        #expect(cluster.state.allOpenUploads.map(\.options.role == .spare) == [true])
+        #expect(cluster.state.allOpenUploads.map { $0.options.role == .spare } == [true])
         #expect(cluster.state.openUploadCount == 0)
         #expect(cluster.state.clientUploads { $0.owner == "alice" }.isEmpty)
         let next = Self.spare.id
