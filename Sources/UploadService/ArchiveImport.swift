@@ -91,7 +91,7 @@ final class ArchiveImport {
         } else {
             record(.block(section.cid, byteCount: block.count, facts))
         }
-        try await sink.put(section.cid, section.bytes)
+        try await sink.put(section.cid, BlockBytes(payload: block))
     }
 
     private func noteRoot(_ cid: CID, _ block: UnsafeRawBufferPointer) {

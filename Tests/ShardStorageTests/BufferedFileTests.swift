@@ -47,48 +47,6 @@ struct BufferedFileTests {
         #expect(try await stage(5_000_000, number: 2).buffered != nil)
     }
 
-    @Test func withoutAFileTheTapGetsLargeBlocksInTheirSlabs() async throws {
-        let blocks = try (1...12).map { number in
-            try StoreFixture.block(
-                [UInt8](repeating: UInt8(number), count: number % 4 == 0 ? 500 : 1 << 20))
-        }
-        let writer = try await fixture.store.staging.makeBufferedWriter(upload: "u", number: 0)
-        let tap = Recorder()
-        writer.omitFile()
-        writer.attach(tap)
-        let none = UnsafeRawBufferPointer(start: nil, count: 0)
-        var payloads: [UnsafeRawBufferPointer] = []
-        var slabs: [AlignedBuffer] = []
-        for block in blocks {
-            let slab = AlignedBuffer(byteCount: 2 << 20)
-            let space = UnsafeMutableRawBufferPointer(
-                start: slab.base + 100, count: block.bytes.count)
-            space.copyBytes(from: block.bytes)
-            try await writer.append(block.cid, none, .init(space), none, in: slab)
-            payloads.append(.init(space))
-            slabs.append(slab)
-        }
-
-        let lent = Set(tap.pieces.map { $0.withUnsafeReadableBytes { $0.baseAddress } })
-        #expect(lent.contains(payloads[10].baseAddress))
-        #expect(!lent.contains(payloads[7].baseAddress))
-        let received = tap.pieces.flatMap(Array.init(buffer:))
-        let file = try await FileSystem.loadFile(fixture.stage(blocks).path)
-        let sections = ShardFormat.firstSectionOffset..<received.count
-        let isEqual = received[sections] == file[sections]
-        #expect(isEqual)
-        withExtendedLifetime(slabs) {}
-    }
-
-    private final class Recorder: ShardTap {
-        var pieces: [ByteBuffer] = []
-
-        func append(_ segment: ByteBuffer) { pieces.append(segment) }
-        func endBlocks(at offset: Int) {}
-        func finish(header: [UInt8]) {}
-        func cancel() {}
-    }
-
     private var stagingNames: [String] {
         get throws { try FileSystem.loadNames(ifPresent: fixture.directory + "/staging") }
     }

@@ -94,13 +94,11 @@ package final class ShardedWriter {
 
     /// Appends a block that consists of three runs of bytes.
     ///
-    /// - Parameters:
-    ///   - slab: Contains the payload and never changes, which can save a copy.
-    ///   - placed: With compression it is called later, by `flush` at the latest. The counts of this
-    ///     writer include the block from then on.
+    /// - Parameter placed: With compression it is called later, by `flush` at the latest. The
+    ///   counts of this writer include the block from then on.
     package func append(
         _ cid: CID, _ prefix: UnsafeRawBufferPointer, _ payload: UnsafeRawBufferPointer,
-        _ suffix: UnsafeRawBufferPointer, in slab: AlignedBuffer? = nil, placed: @escaping Placed
+        _ suffix: UnsafeRawBufferPointer, placed: @escaping Placed
     ) async throws {
         // Every source of blocks refuses unknown codecs. Such a block could pose as another one.
         guard !cid.isEnvelope else { throw ShardContentError.invalidEnvelope(offset: 0) }
@@ -119,7 +117,7 @@ package final class ShardedWriter {
             }
             try await flush()
         }
-        let extent = try await write(cid, prefix, payload, suffix, in: slab, envelope: nil)
+        let extent = try await write(cid, prefix, payload, suffix, envelope: nil)
         try placed(extent, prefix.isEmpty ? payload : nil)
     }
 
@@ -224,7 +222,7 @@ package final class ShardedWriter {
         for (entry, section) in zip(batch.entries, batch.sections) {
             let block = batch.block(entry)
             let extent = try await write(
-                entry.cid, Self.none, block, Self.none, in: nil,
+                entry.cid, Self.none, block, Self.none,
                 envelope: section.map { ($0, batch.envelope(entry, byteCount: $0.byteCount)) })
             try entry.placed(extent, entry.isFramed ? nil : block)
         }
@@ -233,17 +231,17 @@ package final class ShardedWriter {
 
     private func write(
         _ cid: CID, _ prefix: UnsafeRawBufferPointer, _ payload: UnsafeRawBufferPointer,
-        _ suffix: UnsafeRawBufferPointer, in slab: AlignedBuffer?,
+        _ suffix: UnsafeRawBufferPointer,
         envelope: (section: EnvelopeSection, bytes: UnsafeRawBufferPointer)?
     ) async throws -> BlockExtent {
         try await watchdog.exclusively {
-            try await writeExclusively(cid, prefix, payload, suffix, in: slab, envelope: envelope)
+            try await writeExclusively(cid, prefix, payload, suffix, envelope: envelope)
         }
     }
 
     private func writeExclusively(
         _ cid: CID, _ prefix: UnsafeRawBufferPointer, _ payload: UnsafeRawBufferPointer,
-        _ suffix: UnsafeRawBufferPointer, in slab: AlignedBuffer?,
+        _ suffix: UnsafeRawBufferPointer,
         envelope given: (section: EnvelopeSection, bytes: UnsafeRawBufferPointer)?
     ) async throws -> BlockExtent {
         let byteCount = prefix.count + payload.count + suffix.count
@@ -270,7 +268,7 @@ package final class ShardedWriter {
         if let envelope {
             try await writer.append(envelope.section.cid, Self.none, envelope.bytes, Self.none)
         } else {
-            try await writer.append(cid, prefix, payload, suffix, in: slab)
+            try await writer.append(cid, prefix, payload, suffix)
         }
         let extent = try extent(
             of: cid, byteCount: byteCount, envelope: envelope?.section, in: shard)

@@ -144,7 +144,7 @@ package final class LayerBuilder: BlockSink {
 
     package func store(_ cid: CID, _ block: BlockBytes) async throws {
         try await writer.append(
-            cid, block.prefix, block.payload, block.suffix, in: block.slab, placed: recorder(cid))
+            cid, block.prefix, block.payload, block.suffix, placed: recorder(cid))
     }
 
     package func store(_ cid: CID, _ bytes: [UInt8]) async throws {

@@ -116,22 +116,6 @@ final class SegmentWriter {
         }
     }
 
-    /// Whether `lend` can take these bytes. A smaller part would keep too much of its slab in memory.
-    func canLend(_ bytes: UnsafeRawBufferPointer, of slab: AlignedBuffer) -> Bool {
-        hasDiscardedBytes && bytes.count * 3 >= slab.byteCount
-    }
-
-    /// Appends bytes that only the tap needs, by passing it their slab in place of a copy.
-    func lend(_ bytes: UnsafeRawBufferPointer, of slab: AlignedBuffer) async throws {
-        guard let start = bytes.baseAddress else { return }
-        if filledByteCount > 0 { try await turnSegment() }
-        let offset = start - UnsafeRawPointer(slab.base)
-        var shared = ByteBuffer(sharing: slab, byteCount: offset + bytes.count)
-        shared.moveReaderIndex(to: offset)
-        writtenByteCount += bytes.count
-        try await tap?.append(shared.slice())
-    }
-
     /// Starts writing the aligned part of the open segment and moves the rest to a new segment.
     ///
     /// - Returns: The moved bytes.

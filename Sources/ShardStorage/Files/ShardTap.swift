@@ -2,8 +2,8 @@ import NIOCore
 
 /// Observes a shard file while it is written. Only the writer's task calls it.
 package protocol ShardTap: AnyObject {
-    /// Receives the next bytes of the file, usually in the writer's own segment or in the slab of a
-    /// block, which never change again. Any slice keeps all of that memory. The first
+    /// Receives the next bytes of the file, usually in the writer's own segment, which never changes
+    /// again. Any slice keeps the whole segment in memory. The first
     /// `ShardFormat.firstSectionOffset` bytes of the file may be placeholders for the header.
     func append(_ segment: ByteBuffer) async throws
 

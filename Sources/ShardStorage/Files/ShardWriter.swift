@@ -122,14 +122,12 @@ package final class ShardWriter {
     package func omitFile() { segments.omitFile() }
 
     /// Appends a block, given as the runs of bytes it consists of.
-    ///
-    /// - Parameter slab: Contains the payload and never changes, so the tap may retain it.
     package func append(
         _ cid: CID, _ prefix: UnsafeRawBufferPointer, _ payload: UnsafeRawBufferPointer,
-        _ suffix: UnsafeRawBufferPointer, in slab: AlignedBuffer? = nil
+        _ suffix: UnsafeRawBufferPointer
     ) async throws {
         let byteCount = prefix.count + payload.count + suffix.count
-        try await appendSection(cid, byteCount, prefix, payload, suffix, in: slab)
+        try await appendSection(cid, byteCount, prefix, payload, suffix)
         blockCount += 1
         payloadByteCount += byteCount
     }
@@ -263,18 +261,12 @@ package final class ShardWriter {
 
     private func appendSection(
         _ cid: CID, _ byteCount: Int, _ prefix: UnsafeRawBufferPointer,
-        _ payload: UnsafeRawBufferPointer, _ suffix: UnsafeRawBufferPointer,
-        in slab: AlignedBuffer? = nil
+        _ payload: UnsafeRawBufferPointer, _ suffix: UnsafeRawBufferPointer
     ) async throws {
         try beginSection(cid, byteCount)
         let sectionByteCount = CARWriter.sectionByteCount(cid, blockByteCount: byteCount)
         head.removeAll(keepingCapacity: true)
         CARWriter.appendSectionHead(cid, blockByteCount: byteCount, to: &head)
-        if let slab, segments.canLend(payload, of: slab) {
-            try await append(head + prefix)
-            try await segments.lend(payload, of: slab)
-            return try await segments.append(suffix)
-        }
         guard sectionByteCount <= segments.room else {
             try await append(head)
             try await segments.append(prefix)
