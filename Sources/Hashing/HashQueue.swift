@@ -15,6 +15,9 @@ struct HashQueue {
 
     /// For a request that no task is waiting for. An announcement expires after the same time.
     static let idleDelay = Duration.milliseconds(500)
+    /// With SHA extensions, a few messages cost little more per byte than many. A longer wait would
+    /// only hold back data, which a limited link must then carry after the request's last byte.
+    static let shortIdleDelay = Duration.milliseconds(20)
     /// A blocked bulk transfer waits this long for each other one whose messages are on their way.
     static let delayPerAnnouncement = Duration.milliseconds(10)
     static let bulkDelayLimit = Duration.milliseconds(60)
@@ -109,7 +112,8 @@ struct HashQueue {
 
     private func deadline(of request: HashRequest, bulkDelay: Duration) -> Instant {
         guard let ticket = tickets[request.ticket] else { return request.arrival }
-        let latest = request.arrival + Self.idleDelay
+        let hasExtensions = features & INGESTD_SHA256_SHA_NI != 0
+        let latest = request.arrival + (hasExtensions ? Self.shortIdleDelay : Self.idleDelay)
         guard let hurriedAt = ticket.hurriedAt else { return latest }
         guard ticket.isBulk else { return request.arrival }
         return min(latest, max(hurriedAt, request.arrival) + bulkDelay)

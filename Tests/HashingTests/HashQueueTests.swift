@@ -19,6 +19,13 @@ struct HashQueueTests {
         #expect(queue.nextPassTime(at: start) == nil)
     }
 
+    @Test mutating func withSHAExtensionsRequestsWaitOnlyBriefly() {
+        queue = HashQueue(features: INGESTD_SHA256_AVX512 | INGESTD_SHA256_SHA_NI)
+        add(blockCount: 2)
+        #expect(takePass() == nil)
+        #expect(takePass(after: HashQueue.shortIdleDelay) == 2)
+    }
+
     @Test mutating func aLoneBlockThatIsAwaitedGoesFirstWithoutDelay() {
         _ = queue.open(isBulk: true, at: start)
         add(blockCount: 2)
