@@ -68,7 +68,11 @@ final class UploadFiles {
         if mode == .replace {
             try await workers.run { try staging.remove(upload: name, number: number) }
         }
-        try await delivery.openStreams(mayOmitSpool: mayOmitSpool && !wasTroubled)
+        // A full data directory could store neither a later spool nor the index, so the upload must
+        // get its refusal now.
+        let isFull =
+            peer.capacity.limits.map { $0.spoolByteCount < Spool.smallestByteCount } ?? false
+        try await delivery.openStreams(mayOmitSpool: mayOmitSpool && !wasTroubled && !isFull)
         let writer: ShardWriter
         if !delivery.hasSpool {
             writer = try await staging.unspooled.makeBufferedWriter(upload: name, number: number)
