@@ -120,7 +120,7 @@ struct FragmentRowReaderTests {
     @Test func aRowWithTooFewIntactCellsFails() async throws {
         let files = try await MemoryFragments(seed: 1)
         for number in [1, 2] { files.flip(number, row: 1) }
-        await #expect(throws: RepairWorkflow.Failure.self) { try await files.rebuildsExactly(0) }
+        await #expect(throws: TransferFailure.self) { try await files.rebuildsExactly(0) }
     }
 
     @Test func aDecodedShardMatchesOnlyItsOwnCID() async throws {

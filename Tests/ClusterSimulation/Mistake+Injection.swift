@@ -103,7 +103,7 @@ extension Mistake {
     func response(to action: RepairWorkflow.Action) -> RepairWorkflow.Event? {
         switch (self, action) {
         case (.neverRepairs, .send), (.neverRebuilds, .rebuild):
-            return .failed(RepairWorkflow.Failure(explanation))
+            return .failed(TransferFailure(explanation))
         case (.dropsUnverified, .inspect): return .verified(isIntact: true)
         case (.retiresUnverified, .verify): return .done
         default: return nil

@@ -25,7 +25,7 @@ struct RepairLane: Sendable {
                 answer = try await perform(action)
             } catch {
                 try Task.checkCancellation()
-                answer = .failed(RepairWorkflow.Failure(cause: error))
+                answer = .failed(TransferFailure(cause: error))
             }
         }
         return answer

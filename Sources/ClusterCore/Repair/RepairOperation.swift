@@ -9,7 +9,6 @@ import ShardStorage
 /// reads those that remain.
 struct RepairOperation: Sendable {
     typealias Action = RepairWorkflow.Action
-    typealias Failure = RepairWorkflow.Failure
     typealias Slot = RepairWorkflow.Slot
 
     enum Progress {
@@ -17,7 +16,7 @@ struct RepairOperation: Sendable {
         case completed
         /// The state no longer needs the job.
         case obsolete
-        case failed(Failure)
+        case failed(TransferFailure)
     }
 
     private enum Phase: Sendable {
@@ -88,7 +87,7 @@ struct RepairOperation: Sendable {
             notifications.append(.suspect(source))
             return .failed(failure)
         case (_, .failed(let failure)): return .failed(failure)
-        case (_, .applied(.refused(let refusal))): return .failed(Failure("\(refusal)"))
+        case (_, .applied(.refused(let refusal))): return .failed(TransferFailure("\(refusal)"))
         case (.catchingUp(let id), _):
             guard let upload = view.abandonedUploads(in: state).first(where: { $0.id == id }) else {
                 return .obsolete
@@ -123,7 +122,8 @@ struct RepairOperation: Sendable {
             let seal = Command.sealFragments(slot.upload, number: 0, coded)
             return enter(.finishing, [.inspect(source), .settle(seal)])
         case (.finishing, .verified(isIntact: false)):
-            return .failed(Failure("the local replica is corrupt or gone; keeping the others"))
+            return .failed(
+                TransferFailure("the local replica is corrupt or gone; keeping the others"))
         case (.finishing, .applied(.sealed(let sealed))):
             // Another peer may have been faster.
             if let peer = holder, sealed.surplus.contains(peer) { holder = nil }
@@ -174,7 +174,7 @@ struct RepairOperation: Sendable {
         }
         guard targets.count == scheme.fragmentCount else {
             return .failed(
-                Failure(
+                TransferFailure(
                     "only \(targets.count) \(state.failureDomain.rawValue)s have space for \(scheme)"
                 ))
         }

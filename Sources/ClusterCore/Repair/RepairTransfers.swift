@@ -99,7 +99,7 @@ struct RepairTransfers: Sendable {
 
     private func open(_ copy: ShardCopyID) async throws -> ShardFile {
         guard let file = try await storage.workers.run({ try storage.store.file(of: copy) }) else {
-            throw RepairWorkflow.Failure(
+            throw TransferFailure(
                 "shard \(copy.shard) is missing from this server's disk; run ingest-cli scrub")
         }
         return file
@@ -125,28 +125,7 @@ struct RepairTransfers: Sendable {
             return try await environment.router.store(
                 transfer, body: body, as: file.cid, on: target)
         } catch {
-            throw RepairWorkflow.Failure(cause: error, sendingTo: target.peer)
-        }
-    }
-}
-
-extension RepairWorkflow.Failure {
-    init(cause: any Error, sendingTo peer: PeerID? = nil) {
-        let remote = cause as? PeerError
-        self =
-            cause as? Self
-            ?? Self(
-                "\(cause)", target: remote?.isOfPeer == true ? peer : nil,
-                isTransient: remote?.isPassing == true)
-        if cause is BlockDamaged { isHopeless = true }
-    }
-
-    static func retryingWhileTransient<Value>(
-        for duration: Duration, _ body: () async throws -> Value
-    ) async throws -> Value {
-        let deadline = ContinuousClock.now + duration
-        return try await Backoff().retry(body) {
-            ($0 as? Self)?.isTransient == true && ContinuousClock.now < deadline
+            throw TransferFailure(cause: error, sendingTo: target.peer)
         }
     }
 }

@@ -13,7 +13,7 @@ extension RepairWorkflow {
         case verified(isIntact: Bool)
         case done
         /// Answers any action that failed.
-        case failed(Failure)
+        case failed(TransferFailure)
     }
 
     /// Only the last action of a step can await an answer.
@@ -68,27 +68,10 @@ extension RepairWorkflow {
         package let minimumIndex: LogIndex
     }
 
-    package struct Failure: Error, Equatable, Sendable, CustomStringConvertible {
-        package let description: String
-        let target: PeerID?
-        let isTransient: Bool
-        /// The files that are known to be corrupt lack the same data, so a retry would fail too.
-        var isHopeless = false
-
-        /// - Parameters:
-        ///   - target: The receiving peer, if it was at fault rather than the data sent to it.
-        ///   - isTransient: The other peer may only be restarting.
-        package init(_ description: String, target: PeerID? = nil, isTransient: Bool = false) {
-            self.description = description
-            self.target = target
-            self.isTransient = isTransient
-        }
-    }
-
     package enum Report: Equatable, Sendable {
         case started(RepairJob)
         /// `holder` received a new replica or fragment.
         case completed(RepairJob, holder: PeerID?)
-        case failed(RepairJob, Failure)
+        case failed(RepairJob, TransferFailure)
     }
 }

@@ -11,7 +11,7 @@ extension RepairWorkflow.Report {
             monitor.recordSuccess()
             job.logCompletion(holder: holder, to: log)
         case .failed(let job, let failure):
-            monitor.recordFailure(RepairWorkflow.Failure("\(job): \(failure)"))
+            monitor.recordFailure(TransferFailure("\(job): \(failure)"))
             log.warning(job.failureMessage, metadata: job.metadata(["error": "\(failure)"]))
         }
     }

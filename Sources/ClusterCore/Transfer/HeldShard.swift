@@ -9,7 +9,7 @@ import ShardStorage
 
 /// A shard without a spool, read back from the holders that have signed for its files.
 ///
-/// The state lists none of these files yet. Reads throw `RepairWorkflow.Failure`.
+/// The state lists none of these files yet. Reads throw `TransferFailure`.
 struct HeldShard: Sendable {
     /// Read ahead from all holders together.
     private static let bufferByteCount = 4 << 20
@@ -67,7 +67,7 @@ struct HeldShard: Sendable {
     }
 
     private func readReplica(_ range: Range<Int>) async throws -> ByteBuffer {
-        try await RepairWorkflow.Failure.retryingWhileTransient(for: outageLimit) {
+        try await TransferFailure.retryingWhileTransient(for: outageLimit) {
             var causes: [any Error] = []
             for source in files.sources {
                 do {
@@ -78,7 +78,7 @@ struct HeldShard: Sendable {
                     causes.append(error)
                 }
             }
-            throw RepairWorkflow.Failure(
+            throw TransferFailure(
                 "no replica of shard \(staged.cid) can be read" + causes.map { "; \($0)" }.joined(),
                 isTransient: causes.contains { $0 is BlockUnavailable })
         }

@@ -137,7 +137,7 @@ struct ShardSender: Sendable {
                 shard: send.file.cid, upload: upload, number: number, from: peer, signedBy: owner)
             TransferMetrics.countDelivery(of: send)
             return .stored(receipt)
-        } catch let failure as RepairWorkflow.Failure {
+        } catch let failure as TransferFailure {
             return .rebuildFailed(peer, cause: failure.description)
         } catch {
             if !Task.isCancelled { report(error, of: send) }

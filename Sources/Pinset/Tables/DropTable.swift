@@ -27,7 +27,7 @@ struct DropTable: Sendable {
 
     /// Removes the pending drops up to a generation.
     ///
-    /// - Parameter index: Dates the record anew.
+    /// - Parameter index: Replaces the log index of the record.
     /// - Returns: The size of their files; `nil` if there are none.
     mutating func confirm(_ key: DropKey, through generation: Int, at index: LogIndex?) -> Int? {
         guard var record = records[key.peer]?[key.shard] else { return nil }
@@ -52,7 +52,7 @@ struct DropTable: Sendable {
         return shards
     }
 
-    /// Takes back the drops that were added to an earlier table. Their generations stay used.
+    /// Removes the drops that were added to an earlier table. Their generations stay used.
     mutating func revert(to earlier: DropTable) { records = earlier.records }
 
     // MARK: Rows

@@ -18,16 +18,16 @@ struct SimulatedRepairLane: HolderAdapter {
         var action = action
         if let mistake = world.mistake {
             guard let altered = mistake.alter(action, in: peer.state) else {
-                return .failed(RepairWorkflow.Failure(mistake.explanation))
+                return .failed(TransferFailure(mistake.explanation))
             }
             action = altered
         }
         do {
             return try await attempt { try await perform(action) }.get()
-        } catch let failure as RepairWorkflow.Failure {
+        } catch let failure as TransferFailure {
             return .failed(failure)
         } catch let failure as Failure {
-            return .failed(RepairWorkflow.Failure(world.isTraced ? "\(failure)" : ""))
+            return .failed(TransferFailure(world.isTraced ? "\(failure)" : ""))
         }
     }
 
@@ -131,7 +131,7 @@ struct SimulatedRepairLane: HolderAdapter {
                 minimumIndex: slot.minimumIndex)
         }
         if case .failure = result, target != holder.id {
-            throw RepairWorkflow.Failure("the transfer failed", target: target, isTransient: true)
+            throw TransferFailure("the transfer failed", target: target, isTransient: true)
         }
         return try result.get()
     }

@@ -68,7 +68,7 @@ struct FragmentRowReader: Sendable {
     mutating func read<Value: Sendable>(
         row: Int, _ decode: @escaping @Sendable (Row) throws -> Value
     ) async throws -> Value {
-        try await RepairWorkflow.Failure.retryingWhileTransient(for: outageLimit) {
+        try await TransferFailure.retryingWhileTransient(for: outageLimit) {
             try await readFromAnySources(row: row, decode)
         }
     }
@@ -100,7 +100,7 @@ struct FragmentRowReader: Sendable {
         }
         guard usable.count < layout.dataCount else { return Array(usable.prefix(layout.dataCount)) }
         let causes = failures.map { "; on \($0.source.holder): \($0.cause)" }
-        var failure = RepairWorkflow.Failure(
+        var failure = TransferFailure(
             "shard \(shard) needs \(layout.dataCount) readable fragments, found \(usable.count)"
                 + causes.joined(),
             isTransient: failures.contains { $0.cause is BlockUnavailable })
