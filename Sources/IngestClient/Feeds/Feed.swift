@@ -196,12 +196,12 @@ package struct Feed {
             if let error = cause as? IOError, !error.isGone { skip(path, because: "\(error)") }
             return [retrying(batch.paths.filter { $0 != path }, attemptCount: batch.attemptCount)]
         }
-        guard let refusal = cause as? ClientError,
-            [.preconditionFailed, .typeConflict, .uncommittedObjects].contains(refusal.errorCode)
-        else { throw error }
+        guard let refusal = cause as? ClientError else { throw error }
         if [.noSpace, .quotaExceeded].contains(refusal.errorCode) {
             return divideBySize(batch, after: error, because: refusal.description)
         }
+        guard [.preconditionFailed, .typeConflict, .uncommittedObjects].contains(refusal.errorCode)
+        else { throw error }
         let attemptCount = batch.attemptCount + 1
         if refusal.errorCode == .preconditionFailed, attemptCount < Self.attemptLimit {
             return [retrying(batch.paths, attemptCount: attemptCount)]
